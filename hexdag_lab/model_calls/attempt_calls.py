@@ -44,11 +44,10 @@ from ..core.runs.value import Kept
 from .exchange import waking_together
 from .failures import is_denied
 from .pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
-from .receipts import intent_for, name_for_journal, receipt_for
+from .receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
 from .recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from .request import ModelRequest, schema_order
 from .response import ResponseReader
-from .routes import options_of, route_of
 from .texts import CallTexts, TextReader, TextWriter
 from .tickets import Activity, Decision, Ticket
 from .waits import AttemptWaits, StepNews

@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 from hexdag_lab.model_calls.broker.rules import objection_to
 from hexdag_lab.model_calls.formats import FORMATS, format_of
 from hexdag_lab.model_calls.formats.format import ModelAnswer, TokenUsage
+from hexdag_lab.model_calls.receipts import route_of
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import ResponseReader, read_response
-from hexdag_lab.model_calls.routes import route_of
 from tests.model_calls.providers import ANSWER, ARGUMENTS, CACHED, Json, reply_to
 
 CHAT, RESPONSES, EMBEDDINGS = "/v1/chat/completions", "/v1/responses", "/v1/embeddings"

@@ -19,9 +19,9 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.model_calls.broker.rules import objection_to
 from hexdag_lab.model_calls.exchange import TappedCall
+from hexdag_lab.model_calls.receipts import route_of
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
-from hexdag_lab.model_calls.routes import route_of
 from tests.lab.conftest import until
 from tests.model_calls import ways
 from tests.model_calls.providers import ANSWER, ARGUMENTS, Providers, Received, Reply, reply_to

@@ -24,8 +24,8 @@ from ...model_calls.broker.server import WITHHELD_KEY
 from ...model_calls.formats.format import TokenUsage
 from ...model_calls.prices import price_of
 from ...model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION, writes_text
+from ...model_calls.receipts import digest_at, is_key_of
 from ...model_calls.request import is_stand_in
-from ...model_calls.routes import digest_at, is_key_of
 
 #: By provider: the variable with another address, the usual one, the path, the key's header and its variable.
 PROVIDERS = {

@@ -54,6 +54,7 @@ _MERGED = {
     "lab.run_changes": "lab.source_change",
     "lab.tools.audit": "lab.tools.storage_admin",
     "lab.tools.disk_usage": "lab.tools.disk",
+    "model_calls.routes": "model_calls.receipts",
     "plain_files.fitting": "plain_files.nodes",
     "runtime.agents.messenger": "runtime.agents.notifier",
     "runtime.interpreter_tuning": "runtime.thread",

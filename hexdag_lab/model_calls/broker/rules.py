@@ -7,8 +7,8 @@ from collections.abc import Container, Iterable, Iterator
 from ...core.base.field_types import brief
 from ...core.runs.model_calls import ModelRoute
 from ..formats.format import ApiFormat, Json
+from ..receipts import options_of
 from ..request import ModelRequest
-from ..routes import options_of
 
 MAX_DEPTH = 20  #: of content; real requests have five levels
 

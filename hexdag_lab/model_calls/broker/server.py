@@ -19,10 +19,10 @@ from ...core.runs.model_calls import ModelRoute
 from .. import tap
 from ..exchange import wait
 from ..formats.format import MAX_TOKENS, Json, as_object, as_text, first_count
+from ..receipts import is_key_of
 from ..recorder import CallEnd, MadeResponse, Recorder, RetriesStopped, recording
 from ..request import MIN_SECRET_LENGTH, ModelRequest, is_stand_in
 from ..response import ResponseReader, read_response
-from ..routes import is_key_of
 from .line import BrokerLine
 from .rules import find_route, objection_to
 

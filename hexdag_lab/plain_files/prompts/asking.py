@@ -20,9 +20,9 @@ from ...model_calls.broker.server import Broker
 from ...model_calls.formats.format import TokenUsage
 from ...model_calls.listener import CallListener, HeardCall
 from ...model_calls.prices import price_at, price_of
+from ...model_calls.receipts import route_of
 from ...model_calls.recorder import CallTicket, MadeResponse
 from ...model_calls.request import ModelRequest
-from ...model_calls.routes import route_of
 from ...model_calls.texts import CallTexts
 from .calls import RecordedCall, cost_of
 from .recorders import AnsweredTicket

@@ -23,8 +23,8 @@ from ...core.studies.plan_parts import PromptFacts
 from ...core.studies.prompt_literals import is_code
 from ...core.studies.terms import StudyCalls
 from ...file_changes.history.settings import path_of
+from ...model_calls.receipts import route_of
 from ...model_calls.request import ModelRequest
-from ...model_calls.routes import route_of
 from ..facts.recorded_run import RecordedRun
 from ..facts.variant import Variant
 from ..judging.first_stage import PlannedPrompt

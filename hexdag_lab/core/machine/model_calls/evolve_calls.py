@@ -139,7 +139,10 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     """Return the state with a model call that has ended among the steps of its pass."""
     source = call.source
     rec = state.nodes.get(source.node)
-    if call.place is None or rec is None or rec.fence != source.fence or not rec.runs_on(source.worker):
+    if call.place is None or rec is None or rec.fence != source.fence:
+        return state
+    is_current = rec.worker == source.worker if rec.spread is None else rec.runs_on(source.worker)
+    if not is_current:
         return state
     current = ScopePass.at(state, source.node, call.place, at)
     if current.is_outdated:
