@@ -175,6 +175,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.spread
 	$(BIN)/python -m tests.benchmarks.item_table
 	$(BIN)/python -m tests.benchmarks.model_calls
+	$(BIN)/python -m tests.benchmarks.rate_limit
 	$(BIN)/python -m tests.benchmarks.calls
 	$(BIN)/python -m tests.benchmarks.stored_texts
 	$(BIN)/python -m tests.benchmarks.imports

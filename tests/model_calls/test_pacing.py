@@ -83,12 +83,14 @@ def test_the_wait_holds_for_other_runs_and_a_cancel_ends_it_for_free(lab, model,
     assert model.prompts == ["a"]
 
 
-def test_after_stop_a_map_goes_on_with_the_answers_that_it_has(inline_lab, model, monkeypatch):
+@pytest.mark.parametrize("options", [{}, {"workers": "all"}])
+def test_after_stop_a_map_goes_on_with_the_answers_that_it_has(lab, model, monkeypatch, options):
     def twice(text, url: str):
         return [ask(url, "first"), ask(url, "second")]
 
     model.script = in_turn(busy(), None, busy(100), None)
-    run = start(inline_lab, model, "a", twice)
+    run = start(lab, model, "a", twice, **options)
+    until_paced(run)
     until(lambda: len(model.asked) == 3)
     run._connection.command(run.id, StopNode(time.time(), node="answers", by="dana"))
     until(lambda: not run.state.nodes["answers"].submitted)

@@ -520,8 +520,11 @@ class Controller:
             return
         if item.reply is not None or item.command:
             self._surroundings.expire(item.run)
-        if isinstance(message, ms.CallsReported) and _is_of_map(message, batch.state(item.run)):
-            message = self._paces.with_reply(message, time.monotonic())
+        if isinstance(message, ms.CallsReported):
+            rec = batch.state(item.run).nodes.get(message.node)
+            is_map = rec is not None and rec.items.total is not None
+            if is_map or message.report.of_map or message.report.pace or message.fence < 0:  # the last is a trial
+                message = self._paces.with_reply(message, time.monotonic())
         rested = batch.state(item.run).resting
         batch.apply(item.run, message, item)
         if rested and not batch.state(item.run).resting and self._runs.offered is not None:
@@ -575,12 +578,6 @@ class Controller:
 def _is_journaled(item: Item) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
-
-
-def _is_of_map(message: ms.CallsReported, state: RunState) -> bool:
-    if message.node in state.dag and state.dag.entries[message.node].spec.each is not None:
-        return True
-    return message.fence < 0 or message.report.pace is not None  # a trial may have a map that the graph lacks
 
 
 def _has_tick(items: list[Item], run: str) -> bool:
