@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.runs.pacing import RateRefusal
 from hexdag_lab.model_calls.pacing.queue import QueuedCall, SendQueue
-from hexdag_lab.model_calls.pacing.rule import Pace
+from hexdag_lab.model_calls.pacing.rule import ModelPace
 
 TICK = 1e-6
 
@@ -157,7 +157,7 @@ class SimulatedMap:
 
     def refuse(self, queue, call, wait):
         self.refusals += 1
-        self.pace = self.pace or Pace(self.now)
+        self.pace = self.pace or ModelPace(self.now)
         refusal = RateRefusal(self.hint(wait), is_for_tokens=self.has_tokens, seconds=1.75 * self.lag)
         if queue.note_refusal(call, refusal, self.now):
             queue.calls.append(call)

@@ -1,4 +1,4 @@
-"""`Pace`: how fast calls go to one model. It slows down at refusals, and speeds up between them. It has no clock."""
+"""`ModelPace`: how fast calls go to one model. It slows down at refusals, and speeds up between them."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def _throughput(runs: list[_Run]) -> float:
     return sum(run.accepted for run in runs) / sum(run.seconds for run in runs)
 
 
-class Pace:
+class ModelPace:
     """Create it at the first refusal."""
 
     def __init__(self, now: float) -> None:

@@ -7,12 +7,12 @@ from math import inf
 
 from ...core.machine.messages import CallsReported
 from ...core.runs.pacing import PaceReply, PaceTarget, SendSlots, SlotRequest
-from ...model_calls.pacing.rule import Pace
+from ...model_calls.pacing.rule import ModelPace
 
 
 class LabPaces:
     def __init__(self) -> None:
-        self._paces: dict[PaceTarget, Pace] = {}
+        self._paces: dict[PaceTarget, ModelPace] = {}
         self._answered_at: dict[PaceTarget, float] = {}
         self._has_paced = False
 
@@ -37,5 +37,5 @@ class LabPaces:
         if target not in self._paces:
             if not request.refusals:
                 return SendSlots()
-            self._paces[target] = Pace(now)
+            self._paces[target] = ModelPace(now)
         return self._paces[target].answer(request, now, self._answered_at.get(target, -inf))
