@@ -11,7 +11,7 @@ from itertools import accumulate
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from hexdag_lab.worker.maps import cpu_watch
 from tests.tools.desk import (
     ME,
@@ -116,6 +116,35 @@ def test_a_raised_budget_repeats_no_call(any_lab, effects):
         assert run.state.paid <= 0.04
         run.raise_budget(cost=1)
         assert (len(result(run)), len(model.asked)) == (8, 16)
+
+
+def test_it_is_paced_and_a_wrong_key_stops_it(any_lab):
+    @hx.node(each="numbers", workers=2)
+    def work(number, url):
+        return chat(url, str(number))
+
+    with ScriptedEndpoint(lambda prompt: Misbehaviour(401, b"{}")) as model:
+        with pytest.raises(hx.RunFailed, match="refused the key"):
+            start(any_lab, work, url=model.url, numbers=list(range(200))).wait(30)
+        assert len(model.asked) < 30
+        model.script = lambda prompt: Misbehaviour(429, b"{}", retry_after=100)
+        run = start(any_lab, work, url=model.url, numbers=[1, 2])
+        until(lambda: "paced" in (run.why("work") or ""))
+        run.cancel()
+
+
+@pytest.mark.slow
+def test_a_map_that_is_short_of_cpu_says_so(own_lab):
+    @hx.node(each="numbers")
+    def work(number):
+        from hexdag_lab.worker.maps import cpu_watch
+
+        cpu_watch.WINDOW, cpu_watch.BUSY = 0.01, 0.0  # the machine may be busy with other tests
+        return sum(range(300_000))
+
+    until(lambda: len(own_lab.workers()) == 2)
+    with pytest.warns(Warning, match="work is short of CPU"):
+        result(start(own_lab, work, numbers=list(range(40))))
 
 
 @pytest.mark.dask

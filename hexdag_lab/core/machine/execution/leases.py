@@ -77,7 +77,10 @@ class ItemLeases(NamedTuple):
             return ()
         running, places = spread.shards[worker].running, self.places_for(worker)
         unfinished = spread.unleased + sum(len(shard.running) for shard in spread.shards.values())
-        share = min(places + ahead, ceil(unfinished / self._expected_shards()))
+        sharing = self._expected_shards()
+        if self.state.slots == 1 and self.now < self.state.nodes[self.node].began + JOIN_SECONDS:
+            sharing = 2  # the other workers of a new lab may be about to start
+        share = min(places + ahead, ceil(unfinished / sharing))
         count = min(share - len(running), self.available())
         if count <= 0 or not places or spread.plan is None or any(map(spread.runs_alone, running)):
             return ()
