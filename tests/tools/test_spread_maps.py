@@ -127,7 +127,7 @@ def test_it_is_paced_and_a_wrong_key_stops_it(any_lab):
         with pytest.raises(hx.RunFailed, match="refused the key"):
             start(any_lab, work, url=model.url, numbers=list(range(200))).wait(30)
         assert len(model.asked) < 30
-        model.script = lambda prompt: Misbehaviour(429, b"{}", retry_after=100)
+    with ScriptedEndpoint(lambda prompt: Misbehaviour(429, b"{}", retry_after=100)) as model:
         run = start(any_lab, work, url=model.url, numbers=[1, 2])
         until(lambda: "paced" in (run.why("work") or ""))
         run.cancel()

@@ -65,6 +65,7 @@ SENTENCES = [
     (ev.NodeUnparked(1, 0.0, "fit", 1), "fit goes on"),
     (ev.SlotAwaited(1, 0.0, "fit", 1, 1, "why"), "fit waits for a free worker: why"),
     (ev.ActionsInherited(1, 0.0, ()), ""),
+    (ev.ShardChanged(1, 0.0, "fit", 1, 1, "started", "w1"), "fit uses worker w1"),
     (ev.NodePaced(1, 0.0, "a", 1, None), "a is no longer paced"),
     (ev.StudyCharged(1, 0.0, "r~s1", Fraction(1)), ""),
     (ev.ModelCalled(1, 0.0, "fit", 1, CallSource("fit"), RECEIPT), ""),
