@@ -344,6 +344,7 @@ def messages(lab, run, proposal):
         ms.ChargeExperimenter(now, "other", 1.0),
         ms.StopNode(now, "dana", "nobody"),
         ms.AllowSpending(now, "dana", ("nobody",)),
+        ms.ExpectSpending(now, "dana", FrozenDict({"nobody": Fraction(1)})),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),
         reported,

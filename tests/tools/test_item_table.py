@@ -67,6 +67,9 @@ def test_search_sort_and_filters_cover_all_pages_and_whole_values(lab):
     screen = screen_of(lab, cases=[*cases, "bad"])
     assert screen.found() == [60, *range(49)]
     assert screen.found(first=10**9) == list(range(49, 60))
+    assert {column["id"]: column.get("empty") for column in screen.page()["columns"]}["result.total"] == 1
+    assert screen.parts(csv=2)["items_csv"]["name"] == "work.csv"
+    assert screen.parts(csv=3, only="done", search="End5.")["items_csv"]["name"] == "work-done-End5-1-of-61.csv"
     assert screen.found(search="end57.") == [57]
     assert screen.found(search="total") == []
     assert screen.found(search="cannot") == screen.found(only="failed") == [60]
@@ -218,7 +221,7 @@ def test_a_trial_counts_and_lists_its_changed_items(lab):
     until(lambda: "succeeded" in shown.get("trial", {}).get("title", ""))
     part.stop()
     assert [(row["key"], row["item"]) for row in shown["trial"]["maps"][0]["rows"]] == [("1", "B")]
-    assert str(trial).splitlines()[1:] == ["work: 1 of 2 items changed", "  item 1: B -> b"]
+    assert str(trial).splitlines()[1:] == ["work: 1 of 2 items changed", "  item 1: B -> b", "tried #0, #1"]
 
 
 def test_printed_items_keep_their_results_and_errors_beside_long_documents(lab):
@@ -249,3 +252,16 @@ def test_mixed_cells_are_sorted_with_missing_ones_as_the_smallest():
 def test_a_change_never_looks_the_same_on_both_sides(before, after):
     (texts,) = changed_fields(before, after).values()
     assert len(set(excerpts(*texts))) == 2
+
+
+def test_a_lab_that_keeps_no_text_of_calls_still_shows_results_and_figures(model):
+    @hx.node(each="cases")
+    def work(case, url):
+        return len(chat(url, f"secret {case}"))
+
+    with hx.Lab(pool="inline", store="memory://", models=hx.Models(text=False)) as lab:
+        parts = screen_of(lab, work, cases=[1], url=model.url).parts(opened=0, csv=1)
+    cells = parts["item_table"]["rows"][0]["cells"]
+    assert (cells["result"], cells["calls"]) == ("7", "1")
+    assert "secret" not in str(parts)
+    assert "draft" not in str(parts)

@@ -68,7 +68,7 @@ def test_replayed_calls_upper_bounds_and_unknown_prices_are_marked():
     calls = listed({"price": cent}, {"price": cent, "replayed": True}, {"price": cent, "is_estimate": True}, {})
     page = call_page("run", calls, CallsAsked(), excerpt_of)
     assert [row["money"] for row in page["rows"]] == ["$0.01", "replayed", "at most $0.01", "price unknown"]
-    assert page["summary"].startswith("4 calls · at most $0.02 + unknown · 1 replayed")
+    assert page["summary"].startswith("3 calls (+1 replayed) · at most $0.02 + unknown")
     assert "hx.Models(prices={'small': " in page["advice"]
 
 

@@ -215,6 +215,13 @@ def _allow_spending(step: Step, m: ms.AllowSpending) -> None:
     step.reply(refused or True)
 
 
+def _expect_spending(step: Step, m: ms.ExpectSpending) -> None:
+    refused = proposals.may_steer(step.state, m.by)
+    if refused is None and m.prices != step.state.ledger.earlier_prices and not step.state.finished:
+        step.emit(ev.SpendingExpected, prices=m.prices, by=m.by)
+    step.reply(refused or True)
+
+
 def _finish(step: Step, m: ms.Finish) -> None:
     state = step.state
     refused: Refused | None = proposals.may_steer(state, m.by)
@@ -308,6 +315,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.ReserveCall: grants.on_agent_intent,
     ms.StopNode: _stop_node,
     ms.AllowSpending: _allow_spending,
+    ms.ExpectSpending: _expect_spending,
     ms.SetModels: grants.set_models,
     ms.AskRoom: money.tell_room,
     ms.ChargeStudy: money.record_charge,

@@ -44,6 +44,7 @@ from .model_calls.events import ModelCalled as ModelCalled
 from .model_calls.events import ModelsSet as ModelsSet
 from .model_calls.events import NodePaced as NodePaced
 from .model_calls.events import SpendingAllowed as SpendingAllowed
+from .model_calls.events import SpendingExpected as SpendingExpected
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
 from .steps.events import ActionsInherited as ActionsInherited
@@ -933,13 +934,13 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
-    | SpendingAllowed | SpendingHeld | TrialProgressed | VoterAdded
+    | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    ShardChanged, SpendingAllowed, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
+    ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced,

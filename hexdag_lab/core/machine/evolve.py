@@ -431,7 +431,10 @@ def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
     trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
     plan = e.plan or WHOLE_PROPOSAL
     change = state.proposals[e.proposal].changeset if plan.changeset is None else plan.changeset
-    state = with_record(state, e.proposal, TrialRecord(plan, change, state.version, state.resting))
+    # The run may go on with the very answers of this trial, which would then seem to have changed nothing.
+    going_on = [name for name in e.nodes if change.empty or name in state.ledger.holds]
+    before = FrozenDict({name: state.nodes[name] for name in going_on if name in state.nodes})
+    state = with_record(state, e.proposal, TrialRecord(plan, change, state.version, state.resting, before=before))
     return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
 
 

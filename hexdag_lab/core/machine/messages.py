@@ -115,6 +115,13 @@ class AllowSpending(_Order):
 
 
 @record
+class ExpectSpending(_Order):
+    """Let the nodes that cells add ask before they spend much, by their prices in other runs."""
+
+    prices: FrozenDict[Fraction]
+
+
+@record
 class SetModels(_Order):
     """Use other prices and settings for the run's further calls of models."""
 
@@ -776,7 +783,7 @@ Message = (
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | SlotKept | Tell | Replied
-    | StopNode | AllowSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
+    | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
 )  # fmt: skip
@@ -788,7 +795,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, Tell,
+    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, Tell,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

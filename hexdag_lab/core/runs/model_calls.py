@@ -382,10 +382,20 @@ class CallTotals(NamedTuple):
         return f"{known} + unknown" if self.unpriced else known
 
     def __str__(self) -> str:
-        return f"{counted(self.calls, 'call')} · {self.money}"
+        return f"{count_line(self)} · {self.money}"
 
 
 NO_CALLS = CallTotals()
+
+
+def count_line(totals: CallTotals) -> str:
+    """Return "7 calls", "7 calls (+1 replayed)" or "8 replayed calls"."""
+    sent = totals.calls - totals.replayed
+    if not totals.replayed:
+        return counted(sent, "call")
+    if not sent:
+        return counted(totals.replayed, "replayed call")
+    return f"{counted(sent, 'call')} (+{totals.replayed:,} replayed)"
 
 
 class CallSettings(NamedTuple):

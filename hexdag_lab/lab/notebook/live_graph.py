@@ -45,6 +45,7 @@ from ..spending import SpendingAnswers
 from ..waiting import needed, wait
 from .approved import borrowed, merged
 from .definitions import Defined, definitions_in
+from .earlier_prices import pass_on_prices
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
 from .live_inputs import LiveInputs
@@ -184,6 +185,7 @@ class LiveGraph(FollowingRun):
             old.stop()
         self._claim = NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
         connection.surroundings.hold(run_id, take_over=True)
+        pass_on_prices(connection, run_id)
         followers.append(self)
         self._listeners: dict[str, Callable[..., None]] = {
             "pre_run_cell": self._cell_begins,

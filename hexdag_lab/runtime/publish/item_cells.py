@@ -85,6 +85,10 @@ def is_number(value: Any) -> bool:
     return type(value) in (int, float) or (isinstance(value, Real | Decimal) and not isinstance(value, bool))
 
 
+def is_missing(cell: Any) -> bool:
+    return cell is ABSENT or cell is None or (is_number(cell) and bool(cell != cell))
+
+
 def sorted_by(cells: Sequence[Any], positions: Sequence[int], *, descending: bool) -> list[int]:
     """Sort positions by their cells. Missing values are the smallest, so one click finds them; texts follow numbers."""
     missing, numbers, texts = [], [], {}

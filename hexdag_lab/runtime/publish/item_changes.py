@@ -91,6 +91,12 @@ class ItemChanges:
         old = {identity: position for position, identity in enumerate(self._before.identities)}
         return {position: old[identity] for position, identity in enumerate(self._after.identities) if identity in old}
 
+    @property
+    def earlier_outcomes(self) -> dict[int, tuple[int, Any]]:
+        """The earlier position and outcome of each item that had one, by its later position."""
+        old = _outcomes(self._before)
+        return {now: (then, old[then]) for now, then in self._earlier.items() if then in old}
+
     @cached_property
     def _compared(self) -> list[ChangedItem]:
         old, new = _outcomes(self._before), _outcomes(self._after)

@@ -31,6 +31,26 @@ def state_in(state: RunState, number: int) -> RunState:
     return state._replace(dag=version.dag, nodes=version.nodes or state.nodes, inputs=version.inputs)
 
 
+def has_outcomes(rec: NodeRecord) -> bool:
+    """Whether any item of a map has ended."""
+    return bool(rec.result is not None or rec.items.done or rec.items.failed)
+
+
+def earlier_versions(state: RunState, node: str) -> list[int]:
+    """Return those that have other outcomes of a map than the next, the latest first."""
+    found = []
+    later = state.nodes[node]
+    for version in reversed(state.versions[:-1]):
+        rec = version.nodes.get(node)
+        if rec is None or node not in version.dag or version.dag.nodes[node].each is None:
+            continue
+        is_other = rec.fence != later.fence or (rec.result is not None and rec.version != later.version)
+        if has_outcomes(rec) and is_other:
+            found.append(version.number)
+            later = rec
+    return found
+
+
 def upstream_of(state: RunState, node: str) -> str | None:
     """Return the node whose result a map goes over; None if its list is an input or a parameter."""
     entry = state.dag.entries[node]
@@ -159,7 +179,7 @@ class MapValues:
             return self._above.keys
         return range(len(self.rows))
 
-    @property
+    @cached_property
     def scopes(self) -> dict[Any, str]:
         """Those of the items that have started, by key."""
         return {self.keys[position]: ids.scope for position, ids in sorted(self._reader.ids.items())}
@@ -222,10 +242,18 @@ class MapValues:
             raise NotFinished(f"the results of {self._node} cannot be matched with its items; retry it to make them")
         return {position: self._outcomes[position].value for position in done}
 
+    def _point_to_earlier_results(self) -> None:
+        if not has_outcomes(self._rec) and (versions := earlier_versions(self._state, self._node)):
+            call = f"run.items({self._node!r}, version={versions[0]})"
+            text = f"{self._node} has no results in v{self._state.version} yet; {call} has the earlier ones"
+            warnings.warn(text, stacklevel=4)
+
     def results(self) -> dict[Any, Any]:
+        self._point_to_earlier_results()
         return {self.keys[position]: result for position, result in self.results_by_position.items()}
 
     def to_pandas(self, listed: ItemList) -> Any:
+        self._point_to_earlier_results()
         positions = range(len(self.rows))
         items = self.items()
         results = list(map(self.results_by_position.get, positions))

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
+from ...core.dag.code_change import same_node
 from ...core.machine.explain.work import version_at_end
 from ...core.machine.state import RunState
 from ...core.runs.items import ItemRow
@@ -21,7 +22,16 @@ from ...worker.maps.source import ItemSource, source_of
 from .item_cells import ABSENT
 from .item_changes import MAX_BYTES, TOO_LARGE, ItemChanges
 from .item_list import FIRST, ItemList, ItemReader
-from .item_values import WITH_RESULT, MapValues, cost_of, read_source, state_in, upstream_of
+from .item_values import (
+    WITH_RESULT,
+    MapValues,
+    cost_of,
+    earlier_versions,
+    has_outcomes,
+    read_source,
+    state_in,
+    upstream_of,
+)
 from .run_view import RunView, hides_result, items_in, reader_of, shows_results
 from .step_reader import StepReader
 
@@ -40,6 +50,14 @@ class ItemFigures(NamedTuple):
 
 
 NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
+
+
+class OldOutcome(NamedTuple):
+    """An item in an earlier version. `value` is its result, or an `ItemError`."""
+
+    version: int
+    position: int
+    value: Any
 
 
 def has_steps(state: RunState, node: str) -> bool:
@@ -76,7 +94,7 @@ class ShownItems:
         made_of = (rec, source, state.dag, state.steps, state.ledger, state.proposals, state.questions)
         if not self._has_fault and list(map(id, made_of)) == list(map(id, self._made_of)):
             return
-        attempt = (rec.fence, rec.version, state.version, source and source.fence)
+        attempt = (rec.fence, rec.items.total, rec.version, state.version, source and source.fence)
         known = self._rec.items
         is_earlier = len(rec.items.rows) < len(known.rows) or len(rec.items.saved) < len(known.saved)
         if attempt != self._attempt or is_earlier:
@@ -101,6 +119,7 @@ class ShownItems:
         self._figures: dict[int, ItemFigures] = {}  # of the items that have ended
         self._earlier: dict[int, tuple[MapValues, bool]] = {}
         self._changes: dict[int, ItemChanges] = {}
+        self._old: dict[int, OldOutcome] | None = None
         self._is_public = False
 
     def _read(self, node: str, fence: int, kept: Kept) -> Any:
@@ -260,19 +279,46 @@ class ShownItems:
 
     @property
     def earlier_versions(self) -> list[int]:
-        """Those that have other outcomes of this map than the next, the latest first."""
-        found = []
-        later = self._rec
-        for version in reversed(self._view.state.versions[:-1]):
-            rec = version.nodes.get(self.node)
-            if rec is None or self.node not in version.dag or version.dag.nodes[self.node].each is None:
-                continue
-            has_outcomes = rec.result is not None or rec.items.done or rec.items.failed
-            is_other = rec.fence != later.fence or (rec.result is not None and rec.version != later.version)
-            if has_outcomes and is_other:
-                found.append(version.number)
-                later = rec
-        return found
+        return earlier_versions(self._view.state, self.node)
+
+    @property
+    def has_results_of_an_edit(self) -> bool:
+        state = self._view.state
+        specs = (state.versions[number - 1].dag.nodes[self.node] for number in self.earlier_versions)
+        return has_outcomes(self._rec) and not all(same_node(spec, state.dag.nodes[self.node]) for spec in specs)
+
+    def old_outcomes(self) -> dict[int, OldOutcome]:
+        """Return the latest outcomes of the items that have yet to end in this version, by position."""
+        if self._rec.state is NodeState.SUCCEEDED or not self._is_public:
+            return {}
+        if self._old is None:
+            self._old = {}
+            with suppress(HexdagError, OSError):  # the rows then only say that they have not started
+                self._read_old(self._old)
+        states = ["waiting", "running"]
+        if self.node in self._view.state.ledger.holds:  # else a row has to say that it waits for a decision
+            states.append("asking")
+        return {position: old for position, old in self._old.items() if self.states[position] in states}
+
+    def _read_old(self, found: dict[int, OldOutcome]) -> None:
+        for number in self.earlier_versions:
+            changes = self.changes_since(number)
+            changes.check_size()
+            if not changes.shows_values():
+                return
+            for position, (then, value) in changes.earlier_outcomes.items():
+                found.setdefault(position, OldOutcome(number, then, value))
+            if changes.records[0].result is not None:
+                return
+
+    def has_conversation(self, old: OldOutcome) -> bool:
+        """Whether the steps of an old outcome are still the latest of its item."""
+        before, _ = self._earlier[old.version]
+        name = before.scopes.get(before.keys[old.position])
+        if name is None:
+            return False
+        scope = self._view.state.steps.scope(self.node, name)
+        return bool(scope.progress.steps) and scope.pass_id[0] <= before.record.fence
 
     def changes_since(self, number: int) -> ItemChanges:
         state = self._view.state

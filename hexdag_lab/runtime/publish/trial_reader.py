@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
 
-from ...core.base.errors import SchemaError
+from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.field_types import brief
 from ...core.base.wording import first_few
 from ...core.dag.conflict import Conflict
@@ -14,16 +16,17 @@ from ...core.machine.explain.work import version_at_end
 from ...core.machine.state import RunState
 from ...core.machine.trials.rewind import RewoundPass
 from ...core.runs.items import NO_ITEMS
+from ...core.runs.model_calls import NO_CALLS
 from ...core.runs.run import NodeRecord
 from ...worker.maps.outcomes import key_text
 from .item_changes import ItemChanges
-from .item_values import MapValues, state_in
+from .item_values import MapValues, has_outcomes, state_in
 from .latest_passes import entries_in
 from .run_view import Read, RunView, shows_results, why_no_text
 from .step_list import RecordedStep
 from .step_reader import StepReader
 
-MAX_NAMED = 10  #: items in an error
+MAX_NAMED = 10  #: items in a line
 
 
 class TrialReader:
@@ -66,18 +69,35 @@ class TrialReader:
         return MapValues(self.state, node, self._read, chosen=chosen)
 
     def changes(self, node: str) -> ItemChanges:
-        """Compare a map with the latest version before the trial in which any of its items had ended."""
-        run = self._view.state
-        before = self.state._replace(nodes=self.state.nodes.set(node, NodeRecord()))
-        for version in reversed(run.versions[: self._record.version]):
+        """Compare a map with the latest version before the trial in which any of the tried items had ended."""
+        new = self.values(node)
+        for before in self._earlier_states(node):
+            changes = self._compare(node, before, new)
+            if before.nodes[node].result is not None:
+                return changes
+            try:
+                changes.check_size()
+                if changes.earlier_outcomes:
+                    return changes
+            except (HexdagError, OSError):  # it is raised again where the changes are read
+                return changes
+        return self._compare(node, self.state._replace(nodes=self.state.nodes.set(node, NodeRecord())), new)
+
+    def _earlier_states(self, node: str) -> Iterator[RunState]:
+        """Yield those in which any item of a map had ended, the latest first."""
+        run, record = self._view.state, self._record
+        for version in reversed(run.versions[: record.version]):
             if node not in version.dag or version.dag.nodes[node].each is None:
-                break
-            then = state_in(run, version_at_end(run, version.number, node))
-            rec = then.nodes[node]
-            if rec.result is not None or rec.items.done or rec.items.failed:
-                before = then
-                break
-        old, new = MapValues(before, node, self._read), self.values(node)
+                return
+            last = version_at_end(run, version.number, node)
+            then = state_in(run, last)
+            if last >= record.version and node in record.before:
+                then = then._replace(nodes=then.nodes.set(node, record.before[node]))
+            if has_outcomes(then.nodes[node]):
+                yield then
+
+    def _compare(self, node: str, before: RunState, new: MapValues) -> ItemChanges:
+        old = MapValues(before, node, self._read)
 
         def shows_values() -> bool:  # a worker reports no previews under a `preview` option
             may_show_old = not old.has_started or shows_results(self._view.in_state(before), node)
@@ -99,9 +119,25 @@ class TrialReader:
         passes = {key: entries_in(self.state, self.state.steps.scope(node, scope)) for key, scope in scopes.items()}
         return [replace(step, item=key) for key, entries in passes.items() for step in reader.of_pass(entries)]
 
+    def receipt(self, node: str) -> str:
+        """Say which items of a map were tried, and at what price: "tried #11, #40 · 2 calls · $0.02"."""
+        parts = []
+        with suppress(HexdagError, OSError):
+            if keys := self.values(node).keys:
+                parts.append(f"tried {first_few([f'#{key_text(key)}' for key in keys], MAX_NAMED)}")
+        totals = NO_CALLS
+        for call in self._view.state.ledger.entries.values():
+            if call.source.fence == self._trial.nodes[node].fence:
+                totals = totals.plus(call.receipt)
+        if totals.calls:
+            parts.append(str(totals))
+        return " · ".join(parts)
+
     def lines(self, node: str) -> list[str]:
         """Say in a few lines what has become of a map's items, for a screen."""
         tried = self._trial.nodes[node]
         if tried.result is None and not self.state.nodes[node].items.failed:
-            return [f"{node} is {tried.state} in the trial: {tried.why}"]
-        return list(self.changes(node).lines(node, with_texts=True))
+            lines = [f"{node} is {tried.state} in the trial: {tried.why}"]
+        else:
+            lines = list(self.changes(node).lines(node, with_texts=True))
+        return list(filter(None, [*lines, self.receipt(node)]))

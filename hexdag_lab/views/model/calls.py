@@ -11,7 +11,7 @@ from ...core.base.safe_text import safe
 from ...core.base.wording import counted, dollars
 from ...core.machine.budget.limits import counts_dollars
 from ...core.machine.state import RunState
-from ...core.runs.model_calls import NO_CALLS, CallTotals
+from ...core.runs.model_calls import NO_CALLS, CallTotals, count_line
 from ...model_calls.formats.format import ChatMessage
 from ...runtime.publish.call_list import CallList, ModelCall
 from . import wording
@@ -72,16 +72,6 @@ def short_count(totals: CallTotals) -> str:
     return counted(sent, "call") if sent else "replayed"
 
 
-def count_line(totals: CallTotals) -> str:
-    """Return "7 calls", "7 calls (+1 replayed)" or "8 replayed calls"."""
-    sent = totals.calls - totals.replayed
-    if not totals.replayed:
-        return counted(sent, "call")
-    if not sent:
-        return counted(totals.replayed, "replayed call")
-    return f"{counted(sent, 'call')} (+{totals.replayed:,} replayed)"
-
-
 def paid_money(state: RunState) -> str:
     """Return what a run and its studies have paid for calls; empty if they have made none."""
     totals = state.ledger.totals
@@ -121,8 +111,7 @@ def _money_within(totals: CallTotals, limit: str) -> str:
 
 def remarks_on(totals: CallTotals) -> list[str]:
     """Return what the sum of some calls does not say by itself."""
-    counts = {"replayed for free": totals.replayed, "counted with an upper bound": totals.estimated}
-    return [f"{count:,} {words}" for words, count in counts.items() if count]
+    return [f"{totals.estimated:,} counted with an upper bound"] if totals.estimated else []
 
 
 # -- a list

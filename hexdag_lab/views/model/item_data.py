@@ -29,6 +29,7 @@ class ItemColumn(TypedDict):
     part: Literal["item", "result", "steps"]
     is_number: bool
     is_shown: bool
+    empty: NotRequired[int]  # how many results lack this field
 
 
 class ItemTableRow(TypedDict):
@@ -40,6 +41,7 @@ class ItemTableRow(TypedDict):
     error: str
     cells: dict[str, str]
     before: dict[str, str]
+    old_version: int | None  # that of its result or error, if it has yet to end in this one
 
 
 class ChangedSince(TypedDict):
@@ -80,6 +82,14 @@ class ItemFailure(TypedDict):
     trace: str
 
 
+class OldItem(TypedDict):
+    """Where an item's result is from, while it has yet to end in this version."""
+
+    version: int
+    position: int
+    has_conversation: bool
+
+
 class OpenedItem(TypedDict):
     position: int
     key: str
@@ -88,12 +98,14 @@ class OpenedItem(TypedDict):
     result: list[ItemField]
     failure: ItemFailure | None
     has_steps: bool
+    old: OldItem | None
 
 
 class ItemsCsv(TypedDict):
     """Answers `ItemQuery.csv`. Without a `text`, `remark` says why."""
 
     number: int
+    name: str
     text: str
     remark: str
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
@@ -16,6 +17,7 @@ from ...runtime.publish.item_cells import (
     ABSENT,
     FieldPath,
     cells_at,
+    is_missing,
     is_number,
     leaves,
     searched_text,
@@ -24,12 +26,13 @@ from ...runtime.publish.item_cells import (
 )
 from ...runtime.publish.item_changes import ChangedItem, ItemError
 from ...runtime.publish.shown_items import ItemFigures, ShownItems
-from .item_data import ChangedSince, ItemColumn, ItemQuery, ItemTablePage, ItemTableRow, OpenedItem
+from .item_data import ChangedSince, ItemColumn, ItemQuery, ItemTablePage, ItemTableRow, OldItem, OpenedItem
 from .item_fields import MAX_FIELDS, MAX_OPENED, cell_text, changed_fields, excerpts, field_name, opened_fields
 from .items import whole_failure
 
 PAGE = 50  #: items
 MAX_COUNTED = 2000  #: items of a map whose tools and changes are counted before anybody asks
+MAX_NAME = 60  #: characters of the filters in the name of a file
 FIGURES = ("actions", "tools", "calls", "cost")
 TIMES = "\N{MULTIPLICATION SIGN}"
 
@@ -38,15 +41,33 @@ MAX_SHOWN: dict[Part, int] = {"item": 3, "result": 6}  #: fields, until the user
 
 
 class ItemTable:
-    """The answer to one query."""
+    """The answer to one query. With `shows_old`, an item that has yet to end has its outcome of an earlier version."""
 
-    def __init__(self, items: ShownItems, query: ItemQuery) -> None:
+    def __init__(self, items: ShownItems, query: ItemQuery, *, shows_old: bool = False) -> None:
         self._items, self._query = items, query
         self._all = range(len(items))
         self._values: dict[Part, list[Any]] = {"item": items.items, "result": items.results}
         self._changed: dict[int, ChangedItem] = {}
         self._shows_before = False
         self._since = self._compare()
+        self._errors, self._order = items.errors, items.order
+        self._old = items.old_outcomes() if shows_old else {}
+        if self._old:
+            self._fill_in_old()
+
+    def _fill_in_old(self) -> None:
+        items = self._items
+        results = self._values["result"] = list(items.results)
+        self._errors = list(items.errors)
+        for position, old in self._old.items():
+            if isinstance(old.value, ItemError):
+                self._errors[position] = str(old.value)
+            else:
+                results[position] = old.value
+        # What had failed stays near the top, since the edit was probably made for it.
+        self._order = sorted(
+            items.order, key=lambda at: items.states[at] in ("waiting", "done") and not self._errors[at]
+        )
 
     def _compare(self) -> ChangedSince | None:
         versions = self._items.earlier_versions
@@ -64,6 +85,8 @@ class ItemTable:
             since.update({"count": len(self._changed), "summary": safe_line(changes.summary)})
         except (HexdagError, OSError) as error:
             since["summary"] = safe_line(f"The items cannot be compared: {error}")
+        if since["count"] == 0 and self._query.get("only") != "changed" and not self._items.has_results_of_an_edit:
+            return None
         return since
 
     # -- which items
@@ -71,7 +94,7 @@ class ItemTable:
     def matching(self) -> Sequence[int]:
         """Return the positions of the items that pass the filters, in their order."""
         items, query = self._items, self._query
-        positions = items.order
+        positions = self._order
         if (only := query.get("only")) == "changed":
             positions = [position for position in positions if position in self._changed]
         elif only:
@@ -88,7 +111,7 @@ class ItemTable:
     def _search(self, positions: Sequence[int], search: str) -> list[int]:
         items = self._items
         found = set[int]()
-        for values in (items.items, items.results, items.errors):
+        for values in (*self._values.values(), self._errors):
             found.update(at for at in positions if search in searched_text(values[at]).casefold())
         keys = items.keys
         if not isinstance(keys, range):
@@ -134,6 +157,8 @@ class ItemTable:
         for column in columns:
             is_wanted = column["is_shown"] or column["id"] == self._query.get("sort")
             column["is_shown"] = self._query.get("columns", {}).get(column["id"], is_wanted)
+            if column["is_shown"] and column["part"] == "result" and len(self._all) <= MAX_COUNTED:
+                column["empty"] = self._count_empty(column["id"])
         shown = {column["id"] for column in columns if column["is_shown"]}
         tools = Counter(name for own in counted for name in _tool_filters(own))
         figures = zip(positions, self._items.figures(positions), strict=True)
@@ -150,6 +175,10 @@ class ItemTable:
             "changed": self._since,
             "notes": list(map(safe_line, self._items.notes)),
         }
+
+    def _count_empty(self, column: str) -> int:
+        cells = zip(self._values["result"], self._sort_values(column) or (), strict=False)
+        return sum(result is not ABSENT and is_missing(cell) for result, cell in cells)
 
     def _field_columns(self, part: Part, positions: Sequence[int]) -> Iterator[ItemColumn]:
         """The first values of the map count too, so that columns stay in place from page to page."""
@@ -181,13 +210,14 @@ class ItemTable:
             return {}
         return changed_fields(change.before, ABSENT if isinstance(change.after, ItemError) else change.after)
 
-    def _fields(self, position: int) -> Iterator[tuple[str, Any]]:
-        for part, values in self._values.items():
+    def _fields(self, position: int, *, with_old: bool = False) -> Iterator[tuple[str, Any]]:
+        results = self._values["result"] if with_old else self._items.results
+        for part, values in (("item", self._items.items), ("result", results)):
             for path, cell in leaves(values[position]):
                 yield _column_id(part, path), cell
 
     def _row(self, position: int, figures: ItemFigures, shown: set[str]) -> ItemTableRow:
-        cells = dict(self._fields(position)) | _figure_texts(figures)
+        cells = dict(self._fields(position, with_old=True)) | _figure_texts(figures)
         texts = {id_: cell_text(cell) for id_, cell in cells.items() if id_ in shown}
         before = {}
         for path, pair in self._changes_of(position).items():
@@ -197,9 +227,10 @@ class ItemTable:
             "position": position,
             "key": cell_text(self._items.key(position)),
             "state": self._items.states[position],
-            "error": cell_text(self._items.errors[position]),
+            "error": cell_text(self._errors[position]),
             "cells": texts,
             "before": before,
+            "old_version": self._old[position].version if position in self._old else None,
         }
 
     def opened(self) -> OpenedItem | None:
@@ -207,17 +238,31 @@ class ItemTable:
         if position is None or position not in self._all:
             return None
         failed = items.failure(position)
+        result, origin = items.results[position], None
+        if (old := self._old.get(position)) is not None:
+            has_conversation = items.states[position] == "waiting" and items.has_conversation(old)
+            result = old.value
+            origin = OldItem(version=old.version, position=old.position, has_conversation=has_conversation)
         return {
             "position": position,
             "key": cell_text(items.key(position)),
             "state": items.states[position],
             "item": opened_fields(items.items[position], {}),
-            "result": opened_fields(items.results[position], self._changes_of(position)),
+            "result": opened_fields(result, self._changes_of(position)),
             "failure": None if failed is None else whole_failure(failed, MAX_OPENED),
             "has_steps": items.has_steps,
+            "old": origin,
         }
 
     # -- a file
+
+    def file_name(self, matching: Sequence[int]) -> str:
+        """Return "solve.csv", or under a filter "solve-failed-7-of-200.csv"."""
+        query, name = self._query, self._items.node
+        if filters := " ".join([query.get("only", ""), query.get("tool", ""), query.get("search", "")]).strip():
+            words = re.findall(r"\w+", filters[:MAX_NAME])
+            name = "-".join([name, *words, f"{len(matching)}-of-{len(self._all)}"])
+        return f"{name}.csv"
 
     def csv_rows(self, matching: Sequence[int]) -> Iterator[list[Any]]:
         """Yield the heads, and the whole values of each item. Unless they were sorted, they are in the map's order."""

@@ -251,7 +251,8 @@ class NodeDisplays:
             from .spending_buttons import SpendingButtons
         except ImportError:  # there are no widgets
             return []
-        area.buttons = area.buttons or SpendingButtons(self._graph, name)
+        table = self._tables.get(name)
+        area.buttons = area.buttons or SpendingButtons(self._graph, name, query=table.query if table else None)
         area.buttons.show(state)
         return [_widget_bundle(area.buttons, "")]
 

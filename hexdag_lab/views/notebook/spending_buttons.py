@@ -17,18 +17,23 @@ from ...lab.run import run_following
 from ...lab.trial import TrialHandle
 from ...runtime.publish.item_values import WITH_RESULT
 from ...runtime.publish.run_view import values_in
+from ...runtime.publish.shown_items import ShownItems
+from ..model.item_data import ItemQuery
+from ..model.item_table import ItemTable
 from .clicks import hear_beside_cells
 
 FEW = 5  #: items that are tried
+WHICH_ITEMS = "It tries the first unfinished rows of the table. Sort or search it to try others."
 
 
 class SpendingButtons(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has no types
-    """Those of one node. Call `show` with each new state."""
+    """Those of one node. Call `show` with each new state. `query` returns that of the table below them."""
 
-    def __init__(self, graph: LiveGraph, node: str) -> None:
-        self._graph, self._node = graph, node
+    def __init__(self, graph: LiveGraph, node: str, *, query: Callable[[], ItemQuery] | None = None) -> None:
+        self._graph, self._node, self._query = graph, node, query
         self._trial: TrialHandle | None = None
         self.try_few = self._button(f"Try {FEW}", self._try_few)
+        self.try_few.tooltip = WHICH_ITEMS
         self.run_all = self._button("Run all", self._run_all, style="primary")
         self.stop = self._button("Stop", lambda: graph.spending.stop(node))
         self.go_on = self._button("Continue", lambda: graph.spending.allow([node]))
@@ -59,15 +64,18 @@ class SpendingButtons(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has 
             self.buttons.children = [self.try_few, self.run_all] if hold.items > FEW else [self.run_all]
         if (trial := self._trial) is not None and trial.over:
             self._trial = None
-            self._say(trial.reader.lines(self._node))
+            self._say([*trial.reader.lines(self._node), WHICH_ITEMS])
         # Run all would send the requests that the trial is still waiting for a second time.
         self.try_few.disabled = self.run_all.disabled = self._trial is not None
 
     def _try_few(self) -> None:
-        """Try the first items that have no result yet."""
+        """Try the first rows of the table that have no result yet."""
         run = run_following(self._graph)
-        values = values_in(run.view, self._node)
-        keys = [values.keys[row.position] for row in values.rows if row.state not in WITH_RESULT][:FEW]
+        view = run.view
+        items, all_keys = ShownItems(view, self._node), values_in(view, self._node).keys
+        shown = _unfinished(items, self._query()) if self._query else []
+        positions = shown or _unfinished(items, {"node": self._node})  # a filter by state may match nothing any more
+        keys = [all_keys[position] for position in positions[:FEW]]
         self._say([f"trying {len(keys)} items …"])
         self._trial = run.try_out(self._node, items=keys)
         self.show(self._graph.feed.state)
@@ -80,3 +88,8 @@ class SpendingButtons(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has 
         style = "white-space:pre-wrap;line-height:1.4"
         self.said.value = f'<pre class="tex2jax_ignore mathjax_ignore" style="{style}">{text}</pre>'
         self.children = [self.buttons, self.said]
+
+
+def _unfinished(items: ShownItems, query: ItemQuery) -> list[int]:
+    shown = ItemTable(items, query, shows_old=True).matching()[query.get("first", 0) :]
+    return [position for position in shown if items.states[position] not in WITH_RESULT]

@@ -19,6 +19,7 @@ from ...lab import Lab, Run, SharedDraft
 from ...lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, in_kernel
 from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
+from ..model.item_data import ItemQuery
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import bundle_text
 from ..session.item_parts import ItemsPart, TrialPart
@@ -124,6 +125,10 @@ class ItemsWidget(BenchWidget):
         lab = lab_of(run)
         user = UserSession(lab, Identity(lab.owner.id, "notebook"))
         super().__init__(partial(ItemsPart, user, run, node=node), kind="CellItems", hides=hides)
+
+    def query(self) -> ItemQuery:
+        assert isinstance(self.bench, ItemsPart)
+        return self.bench.query
 
 
 class RewindWidget(BenchWidget):

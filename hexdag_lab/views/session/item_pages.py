@@ -67,7 +67,7 @@ class ItemPages:
         filters = (self._items.revision, *map(query.get, _FILTERS))
         if (filters, query) == (self._filters, self._query):
             return self._parts
-        table = ItemTable(self._items, query)
+        table = ItemTable(self._items, query, shows_old=True)
         if filters != self._filters:
             self._matching = table.matching()
         csv = self._csv(self._items, table, query.get("csv", 0))
@@ -80,13 +80,15 @@ class ItemPages:
             return None
         if (made := self._parts["items_csv"]) is not None and made["number"] == number:
             return made
+        name = table.file_name(self._matching)
         file = io.StringIO(newline="")
         escaped = write_csv(file, takewhile(lambda _: file.tell() <= MAX_CSV, table.csv_rows(self._matching)))
         if file.tell() > MAX_CSV:
             command = f"hexdag-lab items {items.run} {items.node} --export items.csv"
-            return {"number": number, "text": "", "remark": f"The file is too large for this page. Run: {command}"}
+            remark = f"The file is too large for this page. Run: {command}"
+            return {"number": number, "name": name, "text": "", "remark": remark}
         remark = " ".join([export_remark(len(self._matching), escaped), *map(safe_line, items.notes)])
-        return {"number": number, "text": file.getvalue(), "remark": remark}
+        return {"number": number, "name": name, "text": file.getvalue(), "remark": remark}
 
 
 def export_remark(items: int, escaped: int) -> str:

@@ -8,6 +8,7 @@ from ...lab.lab import lab_of
 from ...runtime.publish.run_view import reader_of
 from ...runtime.publish.trial_reader import TrialReader
 from ..model.changed_items import ChangedItemLists
+from ..model.item_data import ItemQuery
 from ..model.messages import ShownParts
 from .item_pages import NO_TABLE, checked_query
 from .proposal_card import ConversationPart
@@ -23,6 +24,11 @@ class ItemsPart(ConversationPart):
     def __init__(self, user: UserSession, run: Run, send: SendToPage, *, node: str = "") -> None:
         super().__init__(user, run, send, warning="")
         self._node = node
+
+    @property
+    def query(self) -> ItemQuery:
+        """How the user has searched, sorted and paged the table."""
+        return checked_query(self._asked.get("items", {"node": self._node}))
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         view = screen.run.view
@@ -49,6 +55,7 @@ class TrialPart(RunPart):
         states = []
         for name, tried in view.state.trials[self._trial].nodes.items():
             why = f" ({tried.why})" if tried.why and tried.result is None else ""
-            states.append(f"{name} {tried.state.value.lower()}{why}")
+            receipt = reader.receipt(name) if name in reader.maps else ""
+            states.append(" · ".join(filter(None, [f"{name} {tried.state.value.lower()}{why}", receipt])))
         maps = self._lists.of({name: reader.changes(name) for name in reader.maps})
-        return {"trial": {"title": safe_line(f"Trial {self._trial}: {', '.join(states)}"), "maps": maps}}
+        return {"trial": {"title": safe_line(f"Trial {self._trial}: {'; '.join(states)}"), "maps": maps}}

@@ -725,6 +725,7 @@ export interface ItemColumn {
   part: "item" | "result" | "steps";
   is_number: boolean;
   is_shown: boolean;
+  empty?: number;
 }
 /**
  * `cells` has the beginnings of its values by column, and `before` what the changed ones were.
@@ -740,6 +741,7 @@ export interface ItemTableRow {
   before: {
     [k: string]: string;
   };
+  old_version: number | null;
 }
 /**
  * A long map has no `count` until the user asks for its changes.
@@ -758,6 +760,7 @@ export interface OpenedItem {
   result: ItemField[];
   failure: ItemFailure | null;
   has_steps: boolean;
+  old: OldItem | null;
 }
 /**
  * `name` is empty for a value without fields. `before` is null unless it has changed.
@@ -772,10 +775,19 @@ export interface ItemFailure {
   trace: string;
 }
 /**
+ * Where an item's result is from, while it has yet to end in this version.
+ */
+export interface OldItem {
+  version: number;
+  position: number;
+  has_conversation: boolean;
+}
+/**
  * Answers `ItemQuery.csv`. Without a `text`, `remark` says why.
  */
 export interface ItemsCsv {
   number: number;
+  name: string;
   text: string;
   remark: string;
 }

@@ -143,6 +143,7 @@ SENTENCES = [
     (ev.BallotCast(1, 0.0, "p1", Ballot(Choice.APPROVE, "", "bob")), "bob on p1: approve"),
     (ev.TrialProgressed(1, 0.0, "p1", "a", 1), ""),
     (ev.SpendingHeld(1, 0.0, "a", 1, by="bob"), "bob stops a"),
+    (ev.SpendingExpected(1, 0.0, FrozenDict({"a": Fraction(1)}), "bob"), ""),
     (ev.SpendingAllowed(1, 0.0, ("a",), "bob"), "bob lets a go on"),
     (ev.TrialStarted(1, 0.0, "p1", "bob", b"", True, ("a", "b")), "bob tries p1 out: a, b"),
     (ev.NodeTried(1, 0.0, "p1", "a", 1, Tried(NodeState.SUCCEEDED, -1)), "a worked in the trial of p1"),

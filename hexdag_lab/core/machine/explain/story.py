@@ -254,7 +254,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return (
                 f"{event.agent} asked {call.model} ({call.purpose} {call.about}): {call.outcome}, {call.seconds:.1f} s"
             )
-        case ev.CallsReserved() | ev.StudyCharged():
+        case ev.CallsReserved() | ev.StudyCharged() | ev.SpendingExpected():
             return ""
         case ev.SpendingAllowed():
             return f"{event.by} lets {_names(event.nodes)} go on"

@@ -63,6 +63,10 @@ def _allowed(state: RunState, e: ev.SpendingAllowed) -> RunState:
     return state._replace(ledger=state.ledger._replace(guarded=state.ledger.guarded.without(e.nodes)))
 
 
+def _expected(state: RunState, e: ev.SpendingExpected) -> RunState:
+    return state._replace(ledger=state.ledger._replace(earlier_prices=e.prices))
+
+
 def _without_holds(state: RunState, nodes: Collection[str]) -> RunState:
     freed = [name for name in state.ledger.holds if name in nodes and name in state.nodes]
     state = state._replace(ledger=state.ledger._replace(holds=state.ledger.holds.without(nodes)))
@@ -71,7 +75,7 @@ def _without_holds(state: RunState, nodes: Collection[str]) -> RunState:
 
 def guard_new_passes(state: RunState, e: ev.VersionCommitted) -> RunState:
     """Return the state after a version, with guards for what a cell has started. Other changes are asked for."""
-    if not state.ledger.totals.calls and not state.ledger.holds:
+    if not (state.ledger.totals.calls or state.ledger.holds or state.ledger.earlier_prices):
         return state
     touched = {name for name in (*e.restarted, *e.rerun, *e.changeset.nodes, *e.changeset.results) if name in state.dag}
     touched.update(readers(state.dag, state.inputs, e.changeset))
@@ -82,7 +86,8 @@ def guard_new_passes(state: RunState, e: ev.VersionCommitted) -> RunState:
     ledger = state.ledger
     guarded = ledger.guarded.without(starting)
     if state.versions[-1].from_cells:
-        guarded = guarded.updated(_prices(ledger, set(starting)))
+        guarded = guarded.updated({name: price for name, price in ledger.earlier_prices.items() if name in starting})
+        guarded = guarded.updated(node_prices(ledger, set(starting)))
         guarded = guarded.updated(_prices_of_renamed(state, set(starting).intersection(e.changeset.added)))
     accounts = {name: ledger.accounts[name] for name in starting if name in ledger.accounts}
     accounts = {name: account._replace(outside_pass=account.totals) for name, account in accounts.items()}
@@ -94,7 +99,7 @@ def _prices_of_renamed(state: RunState, added: set[str]) -> dict[str, Fraction]:
     if not added:
         return {}
     nodes = state.dag.nodes
-    prices = _prices(state.ledger, {name for name in state.ledger.accounts if name in nodes})
+    prices = node_prices(state.ledger, {name for name in state.ledger.accounts if name in nodes})
     by_text = {_text_without_name(nodes[name]): price for name, price in prices.items()}
     texts = {name: _text_without_name(nodes[name]) for name in sorted(added)}
     return {name: by_text[text] for name, text in texts.items() if text and text in by_text}
@@ -107,7 +112,7 @@ def _text_without_name(spec: NodeSpec) -> str:
     return ""
 
 
-def _prices(ledger: CallLedger, nodes: set[str]) -> dict[str, Fraction]:
+def node_prices(ledger: CallLedger, nodes: set[str]) -> dict[str, Fraction]:
     """Return what an item of each node, or else an attempt, has cost on average, as if nothing was replayed."""
     costs: dict[str, Fraction] = {}
     passes: dict[str, set[tuple[int, str]]] = {}
@@ -119,4 +124,8 @@ def _prices(ledger: CallLedger, nodes: set[str]) -> dict[str, Fraction]:
     return {node: costs[node] / len(passes[node]) for node in sorted(costs)}
 
 
-COST_GUARD: dict[type, Callable[[RunState, Any], RunState]] = {ev.SpendingHeld: _held, ev.SpendingAllowed: _allowed}
+COST_GUARD: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.SpendingHeld: _held,
+    ev.SpendingAllowed: _allowed,
+    ev.SpendingExpected: _expected,
+}

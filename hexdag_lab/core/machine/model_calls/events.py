@@ -5,6 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 
 from ...base.codec import record
+from ...base.frozen import FrozenDict
 from ...runs.model_calls import CallReceipt, CallReservation, CallSource, ModelRoute, Models
 from ...runs.pacing import NodePace
 from ..event import Event
@@ -72,6 +73,14 @@ class ModelsSet(Event):
     """The run has other prices or settings for its further calls."""
 
     models: Models
+    by: str
+
+
+@record
+class SpendingExpected(Event):
+    """The run has learned what an item of each node, or else the node, has cost in other runs of its notebook."""
+
+    prices: FrozenDict[Fraction]
     by: str
 
 

@@ -110,6 +110,7 @@ class CallLedger(NamedTuple):
         rates: What answers have shown of the price of a name, such as that of a deployment on Azure.
         guarded: The nodes that a cell has started again, with the expected price of an item, or of the whole node.
         holds: The nodes that wait for a person before they spend more.
+        earlier_prices: Those that nodes had in other runs of the notebook. They guard a node that has none here.
     """
 
     models: Models = DEFAULT_MODELS
@@ -125,6 +126,7 @@ class CallLedger(NamedTuple):
     rates: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
     guarded: FrozenDict[Fraction] = FrozenDict()
     holds: FrozenDict[SpendingHold] = FrozenDict()
+    earlier_prices: FrozenDict[Fraction] = FrozenDict()
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

@@ -11,6 +11,7 @@ from ...base.frozen import FrozenDict
 from ...dag.changeset import Changeset
 from ...dag.node import NodeSpec
 from ...runs.items import ItemChoice, ItemRecord
+from ...runs.run import NodeRecord
 from ...runs.steps import StepOutcome
 from ..steps.record import StepRecord
 
@@ -61,6 +62,7 @@ class TrialRecord(NamedTuple):
         version: That of the run when it began. `was_resting` is whether it has woken the run.
         items: By map. `reports` has the number of the latest report of each.
         rewound: By the id of a step of the trial, that of the recorded step whose result it has got.
+        before: The records that nodes had when it began, if their later results are not to be compared with it.
     """
 
     plan: TrialPlan
@@ -71,3 +73,4 @@ class TrialRecord(NamedTuple):
     reports: FrozenDict[int] = FrozenDict()
     steps: StepRecord = StepRecord()
     rewound: FrozenDict[str] = FrozenDict()
+    before: FrozenDict[NodeRecord] = FrozenDict()

@@ -15,24 +15,24 @@ export function Change({ text, before }: { text: string; before: string | null |
 const MAX_CHARACTERS = 300; // of a folded field, so that the conversation below it stays in sight
 const MAX_LINES = 4;
 
-const folded = (text: string) => {
-  const beginning = text.slice(0, MAX_CHARACTERS).split("\n", MAX_LINES).join("\n");
+const folded = (text: string, most: number) => {
+  const beginning = text.slice(0, most).split("\n", MAX_LINES).join("\n");
   return beginning === text ? text : `${beginning}…`;
 };
 
-export function Fields({ of }: { of: ItemField[] }) {
+export function Fields({ of, most = MAX_CHARACTERS }: { of: ItemField[]; most?: number | undefined }) {
   return (
     <div class="item-fields">
       {of.map((field) => (
-        <Field {...field} />
+        <Field {...field} most={most} />
       ))}
     </div>
   );
 }
 
-function Field({ name, text, before }: ItemField) {
+function Field({ name, text, before, most }: ItemField & { most: number }) {
   const [isWhole, setWhole] = useState(false);
-  const short = { text: folded(text), before: before && folded(before) };
+  const short = { text: folded(text, most), before: before && folded(before, most) };
   const isLong = short.text !== text || short.before !== before;
   return (
     <>

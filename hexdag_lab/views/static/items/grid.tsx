@@ -3,6 +3,7 @@
 import { type Column, createTable, functionalUpdate, getCoreRowModel, type Table } from "@tanstack/table-core";
 import { useEffect, useRef } from "preact/hooks";
 import type { ItemColumn, ItemQuery, ItemTablePage, ItemTableRow } from "../messages.d.ts";
+import { count } from "../node/pager.tsx";
 import { Change } from "./fields.tsx";
 import { STATES, StateSign } from "./states.tsx";
 
@@ -80,10 +81,11 @@ export function Grid({ page, query, ask, table }: GridProps) {
         <thead>
           <tr>
             <Head column={table.getColumn("key")} text="#" kind="key" />
-            {columns.map(({ id, head, is_number }) => (
+            {columns.map(({ id, head, is_number, empty }) => (
               <Head
                 column={table.getColumn(id)}
                 text={isAmbiguous(head) ? id : head}
+                empty={empty ?? 0}
                 kind={is_number ? "number" : ""}
               />
             ))}
@@ -115,26 +117,29 @@ function revealOpened(box: HTMLElement | null) {
   box.scrollTop = Math.min(highest, Math.max(box.scrollTop, lowest));
 }
 
-function Head({ column, text, kind }: { column: Column<ItemTableRow> | undefined; text: string; kind: string }) {
+type HeadProps = { column: Column<ItemTableRow> | undefined; text: string; kind: string; empty?: number };
+
+function Head({ column, text, kind, empty = 0 }: HeadProps) {
   const way = column?.getIsSorted();
   return (
     <th scope="col" class={kind} aria-sort={way ? (`${way}ending` as const) : "none"}>
       <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
         {text}
       </button>
+      {empty > 0 && <small> {count(empty)} empty</small>}
     </th>
   );
 }
 
 function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
   const of = (part: ItemColumn["part"]) => columns.filter((column) => column.part === part);
-  const cell = ({ id, is_number }: ItemColumn) => (
-    <td class={is_number ? "number" : ""}>
+  const cell = ({ id, is_number, part }: ItemColumn) => (
+    <td class={is_number ? "number" : ""} data-old={part === "result" ? row.old_version : null}>
       <Clipped text={row.cells[id] ?? ""} before={row.before[id]} isWhole={is_number} />
     </td>
   );
   const results = of("result");
-  const hasResult = row.state === "done" || row.state === "rescued";
+  const hasResult = row.state === "done" || row.state === "rescued" || (row.old_version !== null && !row.error);
   return (
     <>
       <th scope="row" class="key" title={row.key}>
@@ -144,7 +149,7 @@ function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
       {hasResult || results.length === 0 ? (
         results.map(cell)
       ) : (
-        <td colSpan={results.length} class={row.error ? "bad" : "dim"}>
+        <td colSpan={results.length} class={row.error ? "bad" : "dim"} data-old={row.old_version}>
           <Clipped text={row.error || (STATES[row.state]?.word.toLowerCase() ?? "")} />
         </td>
       )}

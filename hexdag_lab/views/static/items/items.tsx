@@ -13,6 +13,8 @@ import { Toolbar } from "./toolbar.tsx";
 
 export type ItemParts = Pick<ShownParts, "item_table" | "opened_item" | "items_csv">;
 
+const MAX_BEGINNING = 80; // characters of an item above its conversation, whose prompt mostly repeats it
+
 export function Items({ parts, go }: { parts: ItemParts; go: Go }) {
   const page = parts.item_table;
   return page ? <ItemsOfMap key={`${page.run} ${page.query.node}`} page={page} parts={parts} go={go} /> : null;
@@ -41,6 +43,7 @@ function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts
     else if (isOpened && !target.matches("input, textarea, select")) close();
   };
   const isSearched = [page.query.search, page.query.tool].some(Boolean);
+  const oldVersions = new Set(page.rows.flatMap((row) => (row.old_version ? [`v${row.old_version}`] : [])));
   return (
     <div class="item-table" ref={box} onKeyDown={closeOnEscape}>
       <Toolbar {...props} csv={parts.items_csv} />
@@ -48,7 +51,12 @@ function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts
         <p class="warn">{note}</p>
       ))}
       {query.only === "changed" && <p class="dim">{page.changed?.summary}</p>}
-      <div class={isOpened ? "item-halves opened" : "item-halves"}>
+      {oldVersions.size > 0 && (
+        <p class="dim">
+          Results in grey italics are from {[...oldVersions].join(" and ")}. Those items have no new result yet.
+        </p>
+      )}
+      <div class={isOpened ? "item-halves opened" : "item-halves"} data-tall={isOpened && parts.opened_item?.has_steps}>
         <div class="item-rows">
           <Grid {...props} />
           <Pager page={page} of="items" turn={(first) => ask({ first })} />
@@ -64,6 +72,10 @@ function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts
 
 function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; close: () => void }) {
   const hasChanged = of.result.some(({ before }) => before !== null);
+  const heading = hasChanged ? `Result, changed since v${page.changed?.version}` : "Result";
+  const subject = of.old?.has_conversation ? { item: of.old.position, version: of.old.version } : { item: of.position };
+  const documents = of.item.map(({ text }) => text).filter((text) => text.length > MAX_BEGINNING);
+  const shownAbove = documents.map((text) => text.slice(0, MAX_BEGINNING));
   return (
     <section class="opened-item" aria-label={`Item ${of.key}`} tabIndex={0}>
       <div class="item-title">
@@ -74,11 +86,13 @@ function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; clos
           Close
         </button>
       </div>
-      <Fields of={of.item} />
+      <Fields of={of.item} most={of.has_steps ? MAX_BEGINNING : undefined} />
       {of.failure && <Failure {...of.failure} />}
-      {of.result.length > 0 && <h4>{hasChanged ? `Result, changed since v${page.changed?.version}` : "Result"}</h4>}
-      <Fields of={of.result} />
-      {of.has_steps && <Conversation run={page.run} node={page.query.node} item={of.position} />}
+      {of.result.length > 0 && <h4>{of.old ? `Old result, from v${of.old.version}` : heading}</h4>}
+      <div data-old={of.old?.version}>
+        <Fields of={of.result} />
+      </div>
+      {of.has_steps && <Conversation run={page.run} node={page.query.node} {...subject} shownAbove={shownAbove} />}
     </section>
   );
 }

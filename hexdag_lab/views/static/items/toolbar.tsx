@@ -15,7 +15,7 @@ export function Toolbar(props: GridProps & { csv: ItemsCsv | null | undefined })
   useEffect(() => setRemark(""), [query.search, query.only, query.tool]);
   useEffect(() => {
     if (!csv || csv.number !== query.csv) return;
-    if (csv.text) download(new Blob([csv.text], { type: "text/csv" }), `${query.node}.csv`);
+    if (csv.text) download(new Blob([csv.text], { type: "text/csv" }), csv.name);
     setRemark(csv.remark);
     ask({ csv: 0 });
   }, [csv?.number]);
