@@ -17,11 +17,13 @@ from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.proposals.tool_call import ProposedCall
 from ...core.votes.ballot import OBJECTIONS
-from ...core.votes.policies.people import deadline_of
+from ...core.votes.policies.people import OwnerDecides, deadline_of
+from ...core.votes.policies.presets import solo
 from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean
 
 MAX_ROWS = 100
+FIRST_ROWS = 10  #: that a card shows unfolded
 DECIDED_PAGE = 20  #: calls
 MAX_CARD_TEXT = 300_000  #: characters of arguments on a card; a row is whole, or waits for its turn
 MAX_NAME = 60
@@ -82,10 +84,13 @@ def card_key(state: RunState, proposal: Proposal) -> str:
 
 
 def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> ToolCallsData:
-    """Return the card of a group. Calls on which the viewer has voted come last, so that they block no others."""
+    """Return the card of a group. If not all calls are in sight, those on which the viewer has voted come last."""
     rows = []
     room = MAX_CARD_TEXT
-    for proposal in sorted(proposals, key=lambda proposal: viewer in proposal.cast())[:MAX_ROWS]:
+    listed = list(proposals)
+    if len(listed) > FIRST_ROWS or sum(len(call_of(one).arguments) for one in listed) > room:
+        listed.sort(key=lambda proposal: viewer in proposal.cast())
+    for proposal in listed[:MAX_ROWS]:
         room -= len(call_of(proposal).arguments)
         if room < 0:
             break
@@ -146,6 +151,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
         "status": _status(state, proposal, viewer),
         "deadline": None if electorate is None or proposal.terminal else deadline_of(policy, electorate),
         "barred": _barred(state, proposal, viewer),
+        "has_voted": viewer in proposal.cast(),
+        "advice": _advice(state, proposal, viewer),
     }
 
 
@@ -188,6 +195,24 @@ def _status(state: RunState, proposal: Proposal, viewer: str) -> str:
     if proposal.state is ProposalState.REJECTED and against:
         return clean(f"Rejected by {', '.join(against)}", MAX_REASON)
     return clean(f"Not run: {proposal.why or proposal.state.lower()}", MAX_REASON)
+
+
+def _advice(state: RunState, proposal: Proposal, viewer: str) -> str:
+    if proposal.terminal or viewer == state.owner or not may_vote(state, proposal, viewer):
+        return ""
+    policy = state.tools.vote_on(proposal).policy
+    if policy not in (OwnerDecides(), solo()):
+        return ""
+    owner = clean(state.owner, MAX_NAME)
+    text = f"Your vote is advice: only {owner} decides."
+    if policy != state.tool_policy:
+        return text
+    return f"{text} To let you decide later calls, {owner} passes tool_policy=hx.HumanApproval() to lab.live or lab.start."
+
+
+def has_objected(proposal: Proposal, viewer: str) -> bool:
+    ballot = proposal.cast().get(viewer)
+    return ballot is not None and ballot.choice in OBJECTIONS
 
 
 def _barred(state: RunState, proposal: Proposal, viewer: str) -> str:

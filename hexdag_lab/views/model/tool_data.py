@@ -31,6 +31,8 @@ class ToolCallRow(TypedDict):
         status: Its outcome; or else whom it waits for, unless that is the viewer.
         deadline: When the policy decides it, in unix seconds.
         barred: Why the viewer cannot vote on it.
+        has_voted: Whether the viewer has, so that "all" leaves it out.
+        advice: Says so if the viewer's vote cannot decide it.
     """
 
     id: str
@@ -42,6 +44,8 @@ class ToolCallRow(TypedDict):
     status: str
     deadline: float | None
     barred: str
+    has_voted: bool
+    advice: str
 
 
 class ToolCallsData(TypedDict):

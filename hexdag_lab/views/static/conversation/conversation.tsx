@@ -6,7 +6,7 @@ import type { ConversationAsked, ConversationData, RewindData, ThreadData, TurnD
 import { Link } from "../review/controls.tsx";
 import { Conversations } from "../review/tool_calls.tsx";
 import { Channel, type ConversationBench, useConversation } from "./channel.ts";
-import { Fold, Row, Turn, type TurnHost } from "./turn.tsx";
+import { Fold, onlyAsksFor, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
 type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & {
@@ -132,9 +132,11 @@ function Parted({ rewind, host }: { rewind: RewindData; host: Host }) {
 }
 
 function Thread({ of, host }: { of: ThreadData; host: Host }) {
-  const draw = (id: string) => {
-    const turn = host.turns[id];
-    return turn && <Turn key={turn.step_id || id} id={id} turn={turn} host={host} />;
+  const draw = (id: string, at: number, ids: string[]) => {
+    const [before, turn, next] = [at - 1, at, at + 1].map((k) => host.turns[ids[k] ?? ""]);
+    if (!turn || onlyAsksFor(turn, next)) return null;
+    const asker = onlyAsksFor(before, turn) ? before : undefined;
+    return <Turn key={turn.step_id || id} id={id} turn={turn} asker={asker} host={host} />;
   };
   return (
     <>

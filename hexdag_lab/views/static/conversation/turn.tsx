@@ -20,11 +20,16 @@ export type TurnHost = {
   showRewind: (id: string) => void;
 };
 type Props = { id: string; turn: TurnData; host: TurnHost };
-type RewindKind = NonNullable<TurnData["rewind"]>;
+type RewindKind = NonNullable<TurnData["rewind"]> | "asker";
 
 const MAX_UNFOLDED = { message: 1500, result: 240, argument: 120, system: 70 }; // characters
 const CHARACTERS_A_LINE = 40; // a text of many short lines is long too
 const MAX_INDENT = 3;
+const AFTER_REPLAY: Record<RewindKind, string> = {
+  edit: "goes on with this result",
+  afresh: "takes this one afresh",
+  asker: "asks the model again what to do here",
+};
 
 export function Row({ label, depth = 0, children }: { label: string; depth?: number; children: ComponentChildren }) {
   return (
@@ -46,12 +51,20 @@ export function Fold({ label, children }: { label: string; children: ComponentCh
   );
 }
 
-export function Turn({ id, turn, host }: Props) {
+const isEmpty = (turn: TurnData) =>
+  !(turn.text.trim() || turn.thinking || turn.error || turn.warning || turn.notes.length || turn.images.length);
+
+/** Such an answer of a model needs no row, because the tool's row says it all. */
+export const onlyAsksFor = (turn: TurnData | undefined, next: TurnData | undefined) =>
+  turn?.role === "model" && isEmpty(turn) && (next?.role === "tool" || next?.role === "action");
+
+/** `asker` is the model's turn that has no row of its own. */
+export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | undefined }) {
   const [rewind, setRewind] = useState<RewindKind>();
   const opener = useRef<HTMLElement>();
   if (turn.role === "speaker" || turn.role === "system") return <Speaker id={id} turn={turn} host={host} />;
   const isMessage = turn.role === "user" || turn.role === "model";
-  const isSilent = isMessage && !(turn.text.trim() || turn.thinking || turn.error || turn.warning || turn.notes.length);
+  const isSilent = isMessage && isEmpty(turn);
   if (isSilent && !turn.rewind) return null;
   const button = (kind: RewindKind, label: string) => (
     <button
@@ -75,16 +88,17 @@ export function Turn({ id, turn, host }: Props) {
   return (
     <Row label={turn.role} depth={turn.depth}>
       <div class={isMessage ? "" : `step ${waits ? "waits" : ""}`} tabIndex={waits && -1}>
-        {turn.rewind && (
+        {(turn.rewind ?? asker?.rewind) && (
           <span class="rewinding">
             {turn.rewind === "edit" && button("edit", "Edit")}
-            {button("afresh", "Rewind to here")}
+            {turn.rewind && button("afresh", "Rewind to here")}
+{asker?.rewind && button("asker", "Ask again")}
           </span>
         )}
         {turn.warning && <p class="warn">{turn.warning}</p>}
-        {isSilent && <span class="dim">asks for a tool</span>}
+        {isSilent && <span class="dim">no text</span>}
         {waits ? <Waiting turn={turn} host={host} /> : <Content id={id} turn={turn} host={host} />}
-        {rewind && <RewindForm key={rewind} kind={rewind} turn={turn} host={host} close={close} />}
+        {rewind && <RewindForm key={rewind} kind={rewind} turn={(rewind === "asker" && asker) || turn} host={host} close={close} />}
       </div>
     </Row>
   );
@@ -236,7 +250,7 @@ function RewindForm({ kind, turn, host, close }: Omit<Props, "id"> & { kind: Rew
         />
       )}
       <p class="dim">
-        A trial replays the steps above, and {kind === "edit" ? "goes on with this result" : "takes this one afresh"}.
+        A trial replays the steps above, and {AFTER_REPLAY[kind]}.
         It pays for new calls of models, and changes no result of the run. Actions do not run, but the node's other code
         does.
       </p>

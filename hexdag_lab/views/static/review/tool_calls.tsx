@@ -22,6 +22,7 @@ type Ids = ReturnType<typeof useIds>;
 
 const FIRST_ROWS = 10;
 const MAX_UNFOLDED = { characters: 600, lines: 12 };
+const MAX_GIST = { characters: 30, arguments: 5 };
 const COLUMN_WIDTH = 110; // pixels; with less for each, rows become blocks
 const OTHER_COLUMNS = 3; // the item, the votes and the link
 const VOTES: Record<string, [tone: string, words: string]> = {
@@ -75,6 +76,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const isOpen = !isDecided(card);
   const allowed = rows.filter((row) => card.live && isOpen && !row.barred);
   const chosen = hasTicks.current ? allowed.filter(ticked.has) : allowed;
+  const advice = allowed.every((row) => row.advice) && allowed[0]?.advice;
   const times = total > 1 ? `, ${total} times` : "";
   const heading = `${calls.node} ${isOpen ? "wants" : "asked"} to call ${calls.tool}${times}`;
   return (
@@ -82,6 +84,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
       <h3>
         {heading} <small class="dim">in {card.run}</small>
       </h3>
+      {advice && <p class="warn">{advice}</p>}
       <Rows rows={rows} unfolded={unfolded} ticked={hasTicks.current && allowed.length ? ticked : undefined} />
       {rows.length < calls.rows.length ? (
         <p>
@@ -104,7 +107,13 @@ export function ToolCalls({ card, calls, acts }: Props) {
   );
 }
 
-/** In a list, a decided call takes one line. */
+function gistOf(all: ArgumentData[]): string {
+  const cut = (text: string) => (text.length > MAX_GIST.characters ? `${text.slice(0, MAX_GIST.characters)}…` : text);
+  const shown = all.slice(0, MAX_GIST.arguments).map(({ name, text }) => `${name}: ${cut(text)}`);
+  return shown.join(" · ") + (shown.length < all.length ? " · …" : "");
+}
+
+/** In a list, a decided call is folded. */
 export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "state">; calls: ToolCallsData }) {
   const [isOpened, setOpened] = useState(false);
   const unfolded = useIds();
@@ -116,8 +125,9 @@ export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "stat
       onToggle={(event) => setOpened(event.currentTarget.open)}
     >
       <summary>
-        <b class={card.state === "APPLIED" ? "ok" : "dim"}>{row?.status}</b> · {calls.tool} in {calls.node}
+        <b class={card.state === "APPLIED" ? "ok" : "bad"}>{row?.status}</b> · {calls.tool} in {calls.node}
         {row?.item && `, item ${row.item}`}
+        {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [])}</span>}
       </summary>
       {isOpened && <Rows rows={calls.rows} unfolded={unfolded} />}
     </details>
@@ -135,6 +145,7 @@ export function WaitingCall({ tool, row, acts }: { tool: string; row: ToolCallRo
       <Conversations.Provider value={null}>
         <Rows rows={[row]} unfolded={unfolded} />
       </Conversations.Provider>
+      {row.advice && <p class="warn">{row.advice}</p>}
       {row.barred ? <Barred why={row.barred} /> : <Buttons chosen={[row]} unfolded={unfolded} acts={acts} isInner />}
     </div>
   );
@@ -200,15 +211,17 @@ function Rows({ rows, ticked, unfolded }: Marks & { rows: ToolCallRow[] }) {
   const names = [...new Set(all.map(({ name }) => name))];
   const isNumber = (name: string) => all.every((one) => one.name !== name || one.is_number);
   const isStacked = (rows.length === 1 && !ticked) || width < (names.length + OTHER_COLUMNS) * COLUMN_WIDTH;
-  const allowed = rows.filter((row) => !row.barred);
+  const unvoted = rows.filter((row) => !row.barred && !row.has_voted);
+  const which = `all ${unvoted.length} ${rows.some((row) => row.has_voted) ? "without your vote" : "shown"}`;
+  const tickedAll = unvoted.length ? ticked : undefined;
   return (
     <div ref={box} class={isStacked ? "call-rows stacked" : "call-rows"}>
       <table role="table" aria-label="Calls">
         <thead role="rowgroup">
           <tr role="row">
             <th role="columnheader" class="which">
-              <Tick rows={allowed} ticked={ticked} label={`Select all ${allowed.length} shown`}>
-                {ticked ? `all ${allowed.length} shown` : !isStacked && "call"}
+              <Tick rows={unvoted} ticked={tickedAll} label={`Select ${which}`}>
+                {tickedAll ? which : !isStacked && "call"}
               </Tick>
             </th>
             {names.map((name) => (
