@@ -58,6 +58,7 @@ def test_an_item_is_read_approved_and_rewound_by_keyboard(device, url, pages, ax
         assert settled(lambda: faults(page)) == []
         talk.get_by_role("button", name="Approve").press("Enter")
         talk.locator("strong", has_text="refunded").wait_for()
+        assert talk.locator("[data-role=model]").count() == 1
         talk.get_by_role("button", name="Edit").first.press("Enter")
         expect(talk.get_by_label("Another result")).to_be_focused()
         page.keyboard.press("Control+A")
@@ -67,6 +68,11 @@ def test_an_item_is_read_approved_and_rewound_by_keyboard(device, url, pages, ax
         expect(talk.get_by_role("group", name="After the rewind")).to_contain_text("It was free.", timeout=60_000)
         expect(talk.get_by_role("group", name="In the run")).to_contain_text(f"approved by {ME}")
         assert settled(lambda: faults(page)) == []
+        left, right = (side.bounding_box() for side in talk.locator(".parted > *").all())
+        assert left["y"] == right["y"]
+        talk.get_by_role("button", name="Ask again").last.press("Enter")
+        talk.get_by_role("button", name="Start the trial").press("Enter")
+        expect(talk.get_by_role("group", name="After the rewind")).to_contain_text("refund(", timeout=60_000)
         assert pages.errors == []
 
 

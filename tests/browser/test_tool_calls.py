@@ -79,3 +79,28 @@ def test_on_a_phone_a_long_argument_is_read_before_it_is_approved(lab, address, 
     approve.click()
     assert result(run) == "paid"
     assert pages.errors == []
+
+
+@pytest.mark.slow
+def test_a_colleague_rejects_one_call_and_approves_the_rest(lab, pages):
+    @hx.node(each="orders")
+    def work(order):
+        return str(refund(order))
+
+    lab.add_agent(hx.HumanAgent("marie"))
+    start(lab, work, orders=[507, 547, 587])
+    calls = list(requests(lab, 3))
+    with closing(Serving(lab, {"t": "marie"})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Decide", viewport={"width": 390, "height": 800})
+        page.get_by_text("Your vote is advice").wait_for(timeout=90_000)
+        rows = page.locator("[data-call]")
+        rows.first.get_by_role("checkbox").check()
+        page.get_by_label("Reason").fill("signed for")
+        page.get_by_role("button", name="Reject").click()
+        page.get_by_label("Select all 2 without your vote").check()
+        page.get_by_role("button", name="Approve 2 selected").click()
+        expect(rows).to_contain_text(["rejects: signed for", "approves", "approves"], timeout=30_000)
+        calls[0].vote(ME, "reject")
+        order = calls[0].step.arguments["order"]
+        expect(page.locator(".decided summary")).to_contain_text(f"order: {order}", timeout=30_000)
+    assert pages.errors == []

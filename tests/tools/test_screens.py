@@ -12,6 +12,7 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.runtime.agents.notices import as_message, linked, notices
 from hexdag_lab.runtime.agents.notifier import Notifier
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.notebook import node_outputs
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
 from hexdag_lab.views.web.api import state_of
@@ -115,7 +116,7 @@ def test_many_calls_take_little_room_while_they_wait_and_afterwards(lab, screen_
     result(run)
     screen.go(pane="History")
     until(lambda: screen.parts["pane"]["name"] == "History")
-    assert len(screen.cards()) == 3
+    assert len(screen.cards()) == 5
     pane = screen.parts["pane"]
     assert [(row["change"], row["votes"]) for row in pane["refused"]] == [("25 calls of refund", "25 approved")]
     assert len(pane["events"]) < 45
@@ -279,3 +280,40 @@ def test_commands_list_and_decide_many_calls_and_supply_a_result(restartable, tm
     assert "12A" in command("inbox")
     command("answer", question, "it was done", "--result", "ticket 7", "--by", ME)
     assert result(restartable.restart(run)) == "ticket 7"
+
+
+def test_advice_is_named_and_approving_many_keeps_an_own_no(lab, screen_of):
+    lab.add_agent(hx.HumanAgent("marie"))
+    start(lab, work, orders=list("ABC"))
+    calls = list(requests(lab, 3))
+    screen = screen_of("marie", page="Decide")
+    vote(screen, calls[:1], "reject", "signed for")
+    assert [row_of(call, "marie")["has_voted"] for call in calls] == [True, False, False]
+    assert f"your no to {calls[0].id} stands" in vote(screen, calls)
+    assert [row_of(call)["votes"][0]["choice"] for call in calls] == ["reject", "approve", "approve"]
+    vote(screen, calls[:1])
+    assert row_of(calls[0])["votes"][0]["choice"] == "approve"
+    assert "only dana decides" in row_of(calls[0], "marie")["advice"]
+    assert row_of(calls[0])["advice"] == ""
+
+
+def test_approvals_push_no_rejection_out_of_the_decided_calls(lab, screen_of):
+    run = start(lab, work, orders=list(range(12)))
+    first, *others = calls_of(lab, 12)
+    first.vote(ME, "reject")
+    for call in others:
+        call.vote(ME, "approve")
+    result(run)
+    screen = screen_of(page="Decide")
+    cards = until(lambda: screen.parts.get("decide"))["decided"]
+    assert [card["state"] for card in cards] == ["APPLIED"] * 5 + ["REJECTED"]
+
+
+def test_the_line_of_a_node_says_who_has_to_approve_what(lab):
+    run = start(lab, work, orders=list("AB"))
+    a, b = calls_of(lab, 2)
+    suspended(run)
+    _, words = node_outputs.state_of(run.view, "work", 0)
+    assert words.startswith("is waiting: 2 calls of refund need approval from dana (the first is run-1/t1 for item")
+    a.vote(ME, "approve")
+    assert run.why("work") == f"a call of refund needs approval from dana ({b.id} for item 1)"

@@ -14,6 +14,7 @@ class ConversationAsked(TypedDict):
         run: Empty for the run of the screen.
         item: A position, or a key as text.
         call: The id of a proposed tool call, in place of the run, the node and the item.
+        version: An earlier one, for an item that has not run since.
         trial: The id of a rewind, to be shown beside the run's conversation.
         pages: Of a long conversation, how many pages are shown before its last one.
         whole: The ids of the turns that are not to be shortened.
@@ -23,6 +24,7 @@ class ConversationAsked(TypedDict):
     node: NotRequired[str]
     item: NotRequired[int | str | None]
     call: NotRequired[str]
+    version: NotRequired[int]
     trial: NotRequired[str]
     pages: NotRequired[int]
     whole: NotRequired[list[str]]

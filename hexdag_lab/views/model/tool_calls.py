@@ -207,7 +207,9 @@ def _advice(state: RunState, proposal: Proposal, viewer: str) -> str:
     text = f"Your vote is advice: only {owner} decides."
     if policy != state.tool_policy:
         return text
-    return f"{text} To let you decide later calls, {owner} passes tool_policy=hx.HumanApproval() to lab.live or lab.start."
+    return (
+        f"{text} To let you decide later calls, {owner} passes tool_policy=hx.HumanApproval() to lab.live or lab.start."
+    )
 
 
 def has_objected(proposal: Proposal, viewer: str) -> bool:

@@ -77,6 +77,10 @@ def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     if rec.state is NodeState.FAILED:
         return "✗", f"failed after {rec.seconds:.1f} s" + (f" ({behind})" if behind else "")
     why = behind or _why_it_waits(view, name) or rec.why
+    if why and not behind and any(view.state.steps.waiting_in(name)):
+        if rec.state is NodeState.RUNNING:
+            return "●", f"is running; {why}"
+        return "○", f"is waiting: {why}"
     return "●" if rec.state is NodeState.RUNNING else "○", f"is {rec.state.lower()}" + (f" ({why})" if why else "")
 
 

@@ -13,6 +13,7 @@ from ...lab import Run
 from ...runtime.publish.conversations.conversation import RecordedConversation
 from ...runtime.publish.conversations.reader import ConversationReader
 from ...runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
+from ...runtime.publish.item_values import state_in
 from ...runtime.publish.node_output import ANSWER
 from ...runtime.publish.run_view import RunView
 from ...worker.maps.outcomes import key_text
@@ -132,6 +133,8 @@ class _Followed:
     def _tell(self) -> None:
         try:
             view = self._run.view.seen_by(self._viewer)
+            if version := self._asked.get("version"):
+                view = view.in_state(state_in(view.state, view.version(version).number))
             page = ConversationPage(view.state, self._viewer, self._asked)
             shown = self._read(view, page)
             message = ConversationMessage(t="conversation", key=self._key, shown=shown, turns=page.turns, error="")
@@ -155,7 +158,7 @@ class _Followed:
         lacks_call = self._proposal and all(step.request != self._proposal for step in self._reader.steps)
         if lacks_call or (rewind and not parting):
             thread["notes"].append(HAS_RUN_AGAIN)
-        if self._may_rewind and self._viewer == state.owner and not state.finished:
+        if self._may_rewind and self._viewer == state.owner and not state.finished and not self._asked.get("version"):
             page.offer_rewinds(self._reader)
         return {
             "run": state.run,

@@ -17,7 +17,7 @@ from ...lab import Lab, Run, SharedDraft
 from ...lab.run_index import GOING_ON, RunRow
 from ..model import drafts, tables, tally
 from ..model.changed_items import ChangedItemLists
-from ..model.decision import calls_decision, decided, decision, expired
+from ..model.decision import calls_decision, decided, decision, expired, latest_of
 from ..model.evidence import evidence_data
 from ..model.node_panel import shown_as_data
 from ..model.page_data import (
@@ -77,16 +77,19 @@ class LabPages:
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
                     alike.append(proposal.id)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
-        past = []
+        past, run_by_proposal = [], {}
         for row in list(rows)[-MOST_RUNS:]:
             run = self._lab.open_run(row.id)
             state = run.feed.state
             for proposal in decided(state, MOST_DECIDED):
                 if (proposal.decided_at or 0) > now - DAY and proposal.id not in renewals:
-                    past.append((run, decision(state, proposal, now, viewer)))
-        past.sort(key=lambda found: -(found[1]["decided_at"] or 0))
-        latest = [{**card, "receipt": receipt_of(run, card) if card["version"] else ""}
-                  for run, card in past[:MOST_DECIDED]]  # fmt: skip
+                    past.append(proposal)
+                    run_by_proposal[proposal.id] = run
+        latest = []
+        for proposal in latest_of(past, MOST_DECIDED):
+            run = run_by_proposal[proposal.id]
+            card = decision(run.feed.state, proposal, now, viewer)
+            latest.append({**card, "receipt": receipt_of(run, card) if card["version"] else ""})
         return {
             "questions": questions,
             "cards": cards,

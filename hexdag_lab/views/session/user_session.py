@@ -29,7 +29,7 @@ from ...lab.run_index import GOING_ON
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
 from ..model.questions import typed_result
-from ..model.tool_calls import is_unreadable
+from ..model.tool_calls import has_objected, is_unreadable
 from ..model.wording import NOT_SIGNED_IN
 from .review_links import request_review
 from .rewinding import rewind
@@ -260,6 +260,8 @@ def _vote_among(user: UserSession, id_: str, seen: str, m: messages.DoVoteAll) -
         return f"{id_} does more than add free nodes from the catalog; read its card, and approve it there"
     choice = str(m.get("choice", "approve"))
     in_bulk = is_call and len(m["proposals"]) > 1
+    if in_bulk and choice == "approve" and not proposal.terminal and has_objected(proposal, user.viewer):
+        return f"your no to {id_} stands; to change it, approve that call alone"
     return user.vote(id_, choice, str(m.get("reason", "")), seen or proposal.seen, in_bulk=in_bulk)
 
 

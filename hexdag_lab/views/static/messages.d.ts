@@ -126,6 +126,7 @@ export interface ItemQuery {
  *     run: Empty for the run of the screen.
  *     item: A position, or a key as text.
  *     call: The id of a proposed tool call, in place of the run, the node and the item.
+ *     version: An earlier one, for an item that has not run since.
  *     trial: The id of a rewind, to be shown beside the run's conversation.
  *     pages: Of a long conversation, how many pages are shown before its last one.
  *     whole: The ids of the turns that are not to be shortened.
@@ -135,6 +136,7 @@ export interface ConversationAsked {
   node?: string;
   item?: number | string | null;
   call?: string;
+  version?: number;
   trial?: string;
   pages?: number;
   whole?: string[];
@@ -1445,6 +1447,8 @@ export interface ToolCallsData {
  *     status: Its outcome; or else whom it waits for, unless that is the viewer.
  *     deadline: When the policy decides it, in unix seconds.
  *     barred: Why the viewer cannot vote on it.
+ *     has_voted: Whether the viewer has, so that "all" leaves it out.
+ *     advice: Says so if the viewer's vote cannot decide it.
  */
 export interface ToolCallRow {
   id: string;
@@ -1456,6 +1460,8 @@ export interface ToolCallRow {
   status: string;
   deadline: number | null;
   barred: string;
+  has_voted: boolean;
+  advice: string;
 }
 /**
  * An argument in full, with its invisible characters written out.

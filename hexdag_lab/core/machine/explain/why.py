@@ -24,6 +24,8 @@ from ..execution.readiness import current_wave
 from ..model_calls.cost_guard import open_holds, why_held
 from ..state import AgentHold, RunState
 from ..steps.announced import is_decided
+from ..steps.record import StepEntry
+from .needed import needed_for
 
 LONGEST_TEXT = 120  #: characters of a question
 MOST_NAMES = 5  #: that a sentence lists
@@ -72,18 +74,37 @@ def _waits_in_place(state: RunState, node: str, fixes: Mapping[str, str]) -> str
     """For a node of which some steps wait: the oldest request, or else the money or the action that they wait for."""
     steps = state.steps
     if waiting := [entry for entry in steps.waiting_in(node) if not is_decided(state, entry.request)]:
+        if approval := _needs_approval(state, waiting):
+            return approval
         first = waiting[0].intent
         who = [] if first.place.item is None else [f"item {first.place.item!r}"]
         if first.kind != "question":
             who.append(first.name)
         text = f"{': '.join(who)} {_undecided(state, waiting[0].request)}".lstrip()
-        return text if len(waiting) == 1 else f"{text}; {len(waiting):,} of its steps wait"
+        return text if len(waiting) == 1 else f"{text}; {len(waiting):,} decisions are open"
     if node in state.ledger.refused and state.status is RunStatus.PAUSED:
         return paused(state, fixes)
     for entry in map(steps.entries.__getitem__, steps.running):
         if entry.node == node and entry.pass_id[0] != state.nodes[node].fence:
             return f"waits up to a minute for {entry.intent.name}, which an earlier attempt still runs"
     return ""
+
+
+def _needs_approval(state: RunState, waiting: Sequence[StepEntry]) -> str:
+    """Return "5 calls of refund need approval from dana"; empty unless the oldest request is the vote on a call."""
+    proposal = state.proposals.get(waiting[0].request)
+    if proposal is None or proposal.call is None:
+        return ""
+    first = waiting[0].intent
+    count = sum(entry.intent.name == first.name and entry.request in state.proposals for entry in waiting)
+    voters = needed_for(state, proposal).words()
+    approval = f"approval from {voters}" if voters else "approval"
+    which = proposal.id if first.place.item is None else f"{proposal.id} for item {first.place.item!r}"
+    if count == 1:
+        text = f"a call of {first.name} needs {approval} ({which})"
+    else:
+        text = f"{count:,} calls of {first.name} need {approval} (the first is {which})"
+    return text if count == len(waiting) else f"{text}; {len(waiting):,} decisions are open"
 
 
 def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:

@@ -67,11 +67,17 @@ class ToolLedger(NamedTuple):
     Attributes:
         opened: How many there have been.
         accounts: Under `EarnedTrust`, by `Electorate.credit_key`. They begin with the credits of earlier runs.
+        earlier_votes: By proposal, the rules of the calls that were opened before `vote` was set.
     """
 
     vote: ToolVote = ToolVote(OwnerDecides())
     opened: int = 0
     accounts: FrozenDict[CreditAccount] = FrozenDict()
+    earlier_votes: FrozenDict[ToolVote] = FrozenDict()
+
+    def vote_on(self, proposal: Proposal) -> ToolVote:
+        """A call keeps the rules under which it was opened, so that no advice turns into a decision."""
+        return self.earlier_votes.get(proposal.id, self.vote)
 
     def credit_for(self, proposal: Proposal) -> ToolCredit | None:
         """Return how the agents that vote on a call stand now; None if they earn nothing by it."""

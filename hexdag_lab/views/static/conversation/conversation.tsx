@@ -9,16 +9,23 @@ import { Channel, type ConversationBench, useConversation } from "./channel.ts";
 import { Fold, onlyAsksFor, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
-type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & {
+type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial" | "version"> & {
   decidedAbove?: string;
   hasTitle?: boolean;
+  shownAbove?: string[];
 };
 type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
 
 export function Conversation(props: Props) {
   const bench = useContext(Channel);
   if (!bench) return <p class="dim">A saved page has no conversations.</p>;
-  return <Followed key={JSON.stringify([props.run, props.node, props.item, props.call])} bench={bench} {...props} />;
+  return (
+    <Followed
+      key={JSON.stringify([props.run, props.node, props.item, props.call, props.version])}
+      bench={bench}
+      {...props}
+    />
+  );
 }
 
 type ProviderProps = { bench: ConversationBench; viewer: string | undefined; children: ComponentChildren };
@@ -34,7 +41,13 @@ export function WithConversations({ bench, viewer, children }: ProviderProps) {
   );
 }
 
-function Followed({ bench, decidedAbove = "", hasTitle = false, ...subject }: Props & { bench: ConversationBench }) {
+function Followed({
+  bench,
+  decidedAbove = "",
+  hasTitle = false,
+  shownAbove = [],
+  ...subject
+}: Props & { bench: ConversationBench }) {
   const [trial, setTrial] = useState(subject.trial ?? "");
   const [pages, setPages] = useState(1);
   const [whole, setWhole] = useState<string[]>([]);
@@ -54,6 +67,7 @@ function Followed({ bench, decidedAbove = "", hasTitle = false, ...subject }: Pr
     turns: message.turns,
     acts: bench.acts.bind(bench),
     decidedAbove,
+    shownAbove,
     whole,
     showWhole: (id) => setWhole([...whole, id]),
     showMore: () => setPages(pages + 1),
@@ -64,6 +78,7 @@ function Followed({ bench, decidedAbove = "", hasTitle = false, ...subject }: Pr
       <div class="talk-heading">
         <b ref={heading} tabIndex={-1}>
           {hasTitle ? shown.title : "Conversation"}
+          {subject.version && ` in v${subject.version}`}
         </b>
         {!shown.rewind && <span class="dim">{shown.thread.summary}</span>}
         <Shortcuts host={host} />

@@ -15,6 +15,7 @@ export type TurnHost = {
   shown: ConversationData;
   acts: ConversationBench["acts"];
   decidedAbove: string;
+  shownAbove: string[]; // a prompt that repeats one of these texts is folded, so that its answer is in sight
   whole: string[];
   showWhole: (id: string) => void;
   showRewind: (id: string) => void;
@@ -22,7 +23,7 @@ export type TurnHost = {
 type Props = { id: string; turn: TurnData; host: TurnHost };
 type RewindKind = NonNullable<TurnData["rewind"]> | "asker";
 
-const MAX_UNFOLDED = { message: 1500, result: 240, argument: 120, system: 70 }; // characters
+const MAX_UNFOLDED = { message: 1500, repeated: 80, result: 240, argument: 120, system: 70 }; // characters
 const CHARACTERS_A_LINE = 40; // a text of many short lines is long too
 const MAX_INDENT = 3;
 const AFTER_REPLAY: Record<RewindKind, string> = {
@@ -92,13 +93,21 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
           <span class="rewinding">
             {turn.rewind === "edit" && button("edit", "Edit")}
             {turn.rewind && button("afresh", "Rewind to here")}
-{asker?.rewind && button("asker", "Ask again")}
+            {asker?.rewind && button("asker", "Ask again")}
           </span>
         )}
         {turn.warning && <p class="warn">{turn.warning}</p>}
         {isSilent && <span class="dim">no text</span>}
         {waits ? <Waiting turn={turn} host={host} /> : <Content id={id} turn={turn} host={host} />}
-        {rewind && <RewindForm key={rewind} kind={rewind} turn={(rewind === "asker" && asker) || turn} host={host} close={close} />}
+        {rewind && (
+          <RewindForm
+            key={rewind}
+            kind={rewind}
+            turn={(rewind === "asker" && asker) || turn}
+            host={host}
+            close={close}
+          />
+        )}
       </div>
     </Row>
   );
@@ -138,6 +147,8 @@ function Waiting({ turn, host }: Omit<Props, "id">) {
 
 function Content({ id, turn, host }: Props) {
   const isWhole = host.whole.includes(id);
+  const isRepeated = turn.role === "user" && host.shownAbove.some((text) => turn.text.includes(text));
+  const most = isRepeated ? MAX_UNFOLDED.repeated : MAX_UNFOLDED.message;
   const doneAt = turn.done_at && new Date(turn.done_at * 1000);
   return (
     <>
@@ -147,7 +158,7 @@ function Content({ id, turn, host }: Props) {
         </Fold>
       )}
       {(turn.role === "tool" || turn.role === "action") && <Signature turn={turn} isWhole={isWhole} />}
-      {turn.text && <Long text={turn.text} most={MAX_UNFOLDED.message} isWhole={isWhole} draw={asMessage} />}
+      {turn.text && <Long text={turn.text} most={most} isWhole={isWhole} draw={asMessage} />}
       {turn.images.map((image, k) => (
         <img key={k} src={image} alt="Sent to the model" />
       ))}
@@ -250,9 +261,8 @@ function RewindForm({ kind, turn, host, close }: Omit<Props, "id"> & { kind: Rew
         />
       )}
       <p class="dim">
-        A trial replays the steps above, and {AFTER_REPLAY[kind]}.
-        It pays for new calls of models, and changes no result of the run. Actions do not run, but the node's other code
-        does.
+        A trial replays the steps above, and {AFTER_REPLAY[kind]}. It pays for new calls of models, and changes no
+        result of the run. Actions do not run, but the node's other code does.
       </p>
       {unmarked && <p class="warn">{unmarked}.</p>}
       <button type="button" class="leading" disabled={busy || isCut} onClick={() => void start()}>

@@ -44,6 +44,7 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
     expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
     ...expired.map((card) => drawn(card, { compact: true, folded: !card.may_vote })),
     decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
+    html`<${AllDecidedCalls} key="calls" cards=${decided} />`,
     ...decided.map((card) => drawn(card)),
   ];
   const all = `Approve all ${together.length} that only add nodes from the catalog, and that nobody opposes`;
@@ -58,6 +59,5 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
     ${said && html`<p role="status" class="bad">${said}</p>`}
     <${Questions} all=${questions} acts=${acts} />
     ${count === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
-    <${AllDecidedCalls} cards=${decided} />
   </main>`;
 }
