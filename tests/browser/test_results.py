@@ -98,3 +98,48 @@ def test_the_cell_of_a_map_has_its_buttons_above_its_table_within_one_screen(ope
     expect(output.locator(".hexdag-result")).to_have_css("display", "none")
     assert output.bounding_box()["height"] < page.viewport_size["height"]
     assert len(model.asked) == 80
+
+
+TOTALS = """@hx.node(each="cases")
+def work(case):
+    body = {"model": "gpt-4o", "messages": [{"role": "user", "content": "Find the total. " + case}]}
+    httpx.post("URL/chat/completions", json=body, verify=False)
+    return {"total": None if "9" in case else 1}"""
+INVOICES = "@hx.node\ndef cases():\n    return [f'Invoice {n}. ' + 'Bolts and nuts. ' * 40 + 'End' for n in range(20)]"
+
+
+def test_a_new_prompt_is_tried_on_the_first_rows_of_the_old_results(open_notebook, model):
+    old = TOTALS.replace("URL", model.url)
+    new = old.replace("the total", "the sum").replace("None", "2")
+    page = open_notebook(LIVE, INVOICES, old, "run.wait();", new)
+    for number in range(5):
+        run_cell(page, number)
+    output = page.locator(".jp-Cell").nth(4).locator(".jp-OutputArea")
+    output.get_by_text("asks first").wait_for(timeout=90_000)
+    expect(output.locator("thead")).to_contain_text("2 empty")
+    output.get_by_role("button", name="total").click()
+    first = output.locator("td[data-old]").first
+    expect(first).to_have_text("None")
+    first.click()
+    opened = output.locator(".opened-item")
+    expect(opened).to_contain_text("Find the total.")
+    expect(opened).not_to_contain_text("End")
+    page.set_viewport_size({"width": 1400, "height": 1100})
+    expect(opened).to_have_css("height", "770px")
+    output.get_by_role("button", name="Try 5").click()
+    output.get_by_text("2 of 5 items changed").wait_for()
+
+
+def test_the_cell_of_a_map_shows_a_result_that_its_table_lacks(open_notebook):
+    maps = [
+        "@hx.node(each='rows', params={'rows': []})\ndef empty(rows):\n    return rows",
+        "@hx.node(each='cases')\ndef by_hand(case):\n    return case",
+        "@hx.node(each='cases', preview=lambda all: f'{len(all)} kept')\ndef own(case):\n    return 'secret'",
+    ]
+    page = open_notebook(LIVE, CASES.format(2), *maps, "run.wait()\nrun.set_result('by_hand', ['typed'], 'why');")
+    for number in range(6):
+        run_cell(page, number)
+    for number, text in enumerate(["[]", "typed", "2 kept"], start=2):
+        output = page.locator(".jp-Cell").nth(number).locator(".jp-OutputArea")
+        output.get_by_text(text).wait_for()
+        expect(output).not_to_contain_text("secret")

@@ -23,7 +23,7 @@ from ..model.item_table import ItemTable
 from .clicks import hear_beside_cells
 
 FEW = 5  #: items that are tried
-WHICH_ITEMS = "It tries the first unfinished rows of the table. Sort or search it to try others."
+WHICH_ITEMS = f"Try {FEW} takes the first unfinished rows of the table. Sort or search it to try others."
 
 
 class SpendingButtons(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has no types
