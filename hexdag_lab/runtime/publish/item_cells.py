@@ -14,11 +14,11 @@ from .item_frames import MAX_DEPTH, fields_of
 ABSENT: Any = object()  #: stands for a field that a value lacks, and for a value that is not there
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
-FieldPath = tuple[Any, ...]
+CellPath = tuple[Any, ...]
 """The names that lead to a field. It is empty for a value that has no fields."""
 
 
-def leaves(value: Any, path: FieldPath = ()) -> Iterator[tuple[FieldPath, Any]]:
+def leaves(value: Any, path: CellPath = ()) -> Iterator[tuple[CellPath, Any]]:
     """Yield the innermost fields of a value, or else the value itself."""
     if value is ABSENT:
         return
@@ -29,7 +29,7 @@ def leaves(value: Any, path: FieldPath = ()) -> Iterator[tuple[FieldPath, Any]]:
         yield from leaves(inner, (*path, name))
 
 
-def cells_at(values: Sequence[Any], path: FieldPath) -> Sequence[Any]:
+def cells_at(values: Sequence[Any], path: CellPath) -> Sequence[Any]:
     """Return one field of each value."""
     for name in path:
         records = (value if type(value) is dict else fields_of(value) or {} for value in values)

@@ -7,7 +7,7 @@ from typing import Any
 
 from ...core.base.safe_text import safe
 from ...core.base.wording import counted
-from ...runtime.publish.item_cells import ABSENT, FieldPath, leaves, whole_text
+from ...runtime.publish.item_cells import ABSENT, CellPath, leaves, whole_text
 from ...runtime.publish.item_changes import first_difference, is_same
 from ...runtime.publish.item_frames import fields_of
 from . import wording
@@ -19,7 +19,7 @@ MAX_OPENED = 200_000  #: characters of all fields of an opened value
 CONTEXT = 12  #: characters before the first difference of two texts
 
 
-def field_name(path: FieldPath) -> str:
+def field_name(path: CellPath) -> str:
     """Return "address.city". A name that would be mistaken for another one is quoted."""
     names = (repr(name) if isinstance(name, str) and ("." in name or not name) else str(name) for name in path)
     return safe(".".join(names))
@@ -42,7 +42,7 @@ def _is_chat(value: Any) -> bool:
     return _has_records(value) and all(isinstance(end, dict) and "role" in end for end in (value[0], value[-1]))
 
 
-def changed_fields(before: Any, after: Any) -> dict[FieldPath, tuple[str, str]]:
+def changed_fields(before: Any, after: Any) -> dict[CellPath, tuple[str, str]]:
     """Return both whole texts of each field that differs."""
     old, new = dict(leaves(before)), dict(leaves(after))
     pairs = {path: (old.get(path, ABSENT), new.get(path, ABSENT)) for path in new | old}
@@ -68,7 +68,7 @@ def excerpts(old: str, new: str) -> tuple[str, str]:
     return cell_text(old), cell_text(new)
 
 
-def opened_fields(value: Any, changed: dict[FieldPath, tuple[str, str]]) -> list[ItemField]:
+def opened_fields(value: Any, changed: dict[CellPath, tuple[str, str]]) -> list[ItemField]:
     """Return the fields of a value in full. Whatever is too long for a page says how much is left out."""
     cells = dict(leaves(value)) | {path: new for path, (_, new) in changed.items()}
     room = MAX_OPENED

@@ -15,7 +15,7 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import dollars
 from ...runtime.publish.item_cells import (
     ABSENT,
-    FieldPath,
+    CellPath,
     cells_at,
     is_missing,
     is_number,
@@ -36,8 +36,8 @@ MAX_NAME = 60  #: characters of the filters in the name of a file
 FIGURES = ("actions", "tools", "calls", "cost")
 TIMES = "\N{MULTIPLICATION SIGN}"
 
-Part = Literal["item", "result"]
-MAX_SHOWN: dict[Part, int] = {"item": 3, "result": 6}  #: fields, until the user chooses others
+ItemSide = Literal["item", "result"]
+MAX_SHOWN: dict[ItemSide, int] = {"item": 3, "result": 6}  #: fields, until the user chooses others
 
 
 class ItemTable:
@@ -46,7 +46,7 @@ class ItemTable:
     def __init__(self, items: ShownItems, query: ItemQuery, *, shows_old: bool = False) -> None:
         self._items, self._query = items, query
         self._all = range(len(items))
-        self._values: dict[Part, list[Any]] = {"item": items.items, "result": items.results}
+        self._values: dict[ItemSide, list[Any]] = {"item": items.items, "result": items.results}
         self._changed: dict[int, ChangedItem] = {}
         self._shows_before = False
         self._since = self._compare()
@@ -180,11 +180,11 @@ class ItemTable:
         cells = zip(self._values["result"], self._sort_values(column) or (), strict=False)
         return sum(result is not ABSENT and is_missing(cell) for result, cell in cells)
 
-    def _field_columns(self, part: Part, positions: Sequence[int]) -> Iterator[ItemColumn]:
+    def _field_columns(self, part: ItemSide, positions: Sequence[int]) -> Iterator[ItemColumn]:
         """The first values of the map count too, so that columns stay in place from page to page."""
         values = self._values[part]
         first = islice((value for value in values if value is not ABSENT), PAGE)
-        are_numbers: dict[FieldPath, bool] = {}
+        are_numbers: dict[CellPath, bool] = {}
         for value in (*first, *(values[position] for position in positions)):
             for path, cell in islice(leaves(value), MAX_FIELDS):
                 are_numbers[path] = are_numbers.get(path, True) and (cell is None or is_number(cell))
@@ -204,7 +204,7 @@ class ItemTable:
                 "is_shown": path in shown,
             }
 
-    def _changes_of(self, position: int) -> dict[FieldPath, tuple[str, str]]:
+    def _changes_of(self, position: int) -> dict[CellPath, tuple[str, str]]:
         change = self._changed.get(position)
         if change is None or not self._shows_before:
             return {}
@@ -288,7 +288,7 @@ def _csv_cell(value: Any) -> Any:
     return encodable(whole_text(value))
 
 
-def _column_id(part: str, path: FieldPath) -> str:
+def _column_id(part: str, path: CellPath) -> str:
     return f"{part}.{field_name(path)}" if path else part
 
 
