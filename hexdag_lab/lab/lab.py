@@ -78,6 +78,7 @@ from .notebook.live_graph import (
     stop_following,
 )
 from .notebook.live_inputs import LiveInputs
+from .notebook.live_options import apply_options
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .proposal import BallotOptions, ProposalHandle, Voted
@@ -345,7 +346,8 @@ class Lab:
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
             **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy`,
-                `tool_policy`, `budget` and `goal` only apply to a new run.
+                `budget` and `goal` only apply to a new run, and an existing one warns if they differ. Its owner can
+                change `tool_policy` among those under which one person decides.
 
         Raises:
             Refused: Outside of a notebook, or if another run follows it and has called an action.
@@ -360,6 +362,10 @@ class Lab:
         inputs = None if given is None else LiveInputs(given, connection.shipping.keep)
         if id_ in {row.id for row in self.runs()}:
             self.attach(id_)
+            chosen_policy = None if self.policy == policy_of("solo") else self.policy
+            options = {"policy": chosen_policy, "tool_policy": self.tool_policy, **start}
+            for remark in apply_options(connection, id_, options):
+                warnings.warn(remark, stacklevel=2)
         else:
             check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
             how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}

@@ -345,6 +345,7 @@ def messages(lab, run, proposal):
         ms.StopNode(now, "dana", "nobody"),
         ms.AllowSpending(now, "dana", ("nobody",)),
         ms.ExpectSpending(now, "dana", FrozenDict({"nobody": Fraction(1)})),
+        ms.SetToolPolicy(now, "dana", hx.HumanApproval()),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),
         reported,

@@ -4,6 +4,7 @@ import json
 import time
 from datetime import date
 
+import httpx
 import pytest
 
 import hexdag_lab as hx
@@ -16,6 +17,7 @@ from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from hexdag_lab.views.model.conversation import ConversationPage
+from tests.model_calls.providers import ANSWER, HANG, Providers
 from tests.tools import shop
 from tests.tools.desk import (
     ME,
@@ -275,3 +277,35 @@ def test_a_dashboard_that_does_not_lead_can_rewind(restartable, tmp_path, url, m
         _, after = beside(screen, screen.act("rewind", run=run.id, node="work", item="0", step=step, result="paid"))
         screen.bench.stop()
     assert (after["result"], run.actions) == ("It is **refunded**.", [])
+
+
+def test_a_streamed_answer_shows_while_it_comes_and_then_stands_once(lab, screen_of):
+    @hx.node(each="texts")
+    def work(text, url):
+        body = {"model": "gpt-4o", "stream": True, "messages": [{"role": "user", "content": text}]}
+        with httpx.stream("POST", f"{url}/v1/chat/completions", json=body, verify=False) as response:
+            return len(list(response.iter_lines()))
+
+    with Providers() as providers:
+        providers.faults.append(lambda reply: reply.chunks.insert(3, HANG))
+        run = start(lab, work, texts={"k": "Weather?"}, url=providers.url)
+        until(lambda: providers.received)
+        opened = screen_of().conversation(run=run.id, node="work", item="k")
+        beginning = until(lambda: opened.shown and "".join(opened.shown["thread"]["writing"]))
+        assert ANSWER[:-1].startswith(beginning)
+        providers.go_on.set()
+        result(run)
+    until(lambda: (opened.texts("model"), opened.shown["thread"]["writing"]) == ([ANSWER], []))
+
+
+def test_a_screen_gets_inline_images_but_no_remote_one_and_no_svg(lab, screen_of, url):
+    @hx.node
+    def work(images, url):
+        return chat(url, [{"type": "image_url", "image_url": {"url": image}} for image in images])
+
+    images = ["data:image/png;base64," + "iVBO" * 5000, "http://127.0.0.1/a.png", "data:image/svg+xml;base64,PHN2"]
+    result(run := start(lab, work, images=images, url=url))
+    opened = screen_of().conversation(run=run.id, node="work")
+    (turn,) = until(lambda: [turn for turn in opened.turns() if turn["role"] == "user"])
+    assert turn["images"] == images[:1]
+    assert turn["notes"] == [f"not loaded: {image}" for image in images[1:]]

@@ -1,7 +1,12 @@
 """A live notebook repeats no action by itself."""
 
+import warnings
+
+import pytest
+from IPython.display import DisplayHandle
+
 from tests.lab.notebook.conftest import notebook as notebook
-from tests.tools.desk import lines
+from tests.tools.desk import lines, request, until
 
 TOOL = """
 @hx.tool
@@ -50,3 +55,50 @@ def test_a_tool_finds_its_case_in_a_context_variable_of_the_notebook(notebook):
         "@hx.node(each='names')\nasync def work(name):\n    case.set(name)\n    return greet()",
     )
     assert notebook.get("run.wait(60)") == {"work": ["a!", "b!"]}
+
+
+def test_the_owner_lets_a_colleague_decide_later_calls_and_advice_stays_advice(notebook):
+    notebook.live("inputs={'amounts': [1, 2]}")
+    notebook.cells("lab.add_agent(hx.HumanAgent('marie'))", TOOL.replace("tool", "tool(approve=True)"), NODE)
+    notebook.cell("run.status")
+    first = request(notebook.get("lab"))
+    with pytest.warns(UserWarning, match="Those that wait already keep their policy"):
+        notebook.cell("lab.live('r', tool_policy='pair')")
+    first.vote("marie", "approve")
+    assert first.state == "OPEN"
+    first.vote("dana", "approve")
+    request(notebook.get("lab")).vote("marie", "approve")
+    assert notebook.get("run.wait(60)") == {"work": ["paid", "paid"]}
+    notebook.close()
+    notebook.restart()
+    notebook.live()
+    assert "HumanApproval" in str(notebook.get("run.state.tool_policy"))
+    notebook.live("tool_policy=hx.OwnerDecides()")
+    assert notebook.get("run.state.tool_policy == hx.OwnerDecides()")
+
+
+def test_an_existing_run_warns_of_each_option_that_it_ignores(notebook):
+    notebook.cell(
+        "class Mine(hx.Policy):\n    def evaluate(self, *given):\n        return hx.OwnerDecides().evaluate(*given)"
+    )
+    first = "budget=1, policy=Mine(), tool_policy=hx.Majority(), schedule='ready'"
+    notebook.live(first)
+    notebook.cell("run.raise_budget(cost=1)")
+    with warnings.catch_warnings(action="error", category=UserWarning):
+        notebook.live(first)
+    for option in ("budget=5", "policy='pair'", "tool_policy='solo'", "schedule='waves'", "goal='Win'", "budgt=1"):
+        with pytest.warns(UserWarning, match=f"ignores {option.partition('=')[0]}="):
+            notebook.live(option)
+    assert notebook.get("run.state.tool_policy == hx.Majority()")
+
+
+@pytest.mark.parametrize("again", ["lab.live('r')", "run.follow()"])
+def test_the_line_below_a_cell_goes_on_after_the_run_follows_again(notebook, monkeypatch, again):
+    shown = []
+    monkeypatch.setattr(DisplayHandle, "update", lambda self, data, **how: shown.append(data["text/plain"]))
+    notebook.live("inputs={'amounts': [1]}")
+    notebook.cells(TOOL.replace("tool", "tool(approve=True)"), NODE, "run.status")
+    call = request(notebook.get("lab"))
+    notebook.cell(f"run = {again}")
+    call.vote("dana", "approve")
+    until(lambda: any("work ran in" in line for line in shown))

@@ -24,6 +24,7 @@ from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .proposals.kinds import land
 from .proposals.tool_voters import late_votes
+from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
@@ -316,6 +317,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StopNode: _stop_node,
     ms.AllowSpending: _allow_spending,
     ms.ExpectSpending: _expect_spending,
+    ms.SetToolPolicy: set_tool_policy,
     ms.SetModels: grants.set_models,
     ms.AskRoom: money.tell_room,
     ms.ChargeStudy: money.record_charge,

@@ -152,6 +152,14 @@ class RunResumed(Event):
 
 
 @record
+class ToolPolicySet(Event):
+    """Another policy decides the calls of tools that are put to the vote from now on."""
+
+    tool_policy: Policy
+    by: str
+
+
+@record
 class BudgetRaised(Event):
     """The run's budget was raised.
 
@@ -935,7 +943,7 @@ AnyEvent = (
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
-    | CallReferred | RequestAnswered | EvaluationPlaced
+    | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
@@ -943,7 +951,7 @@ UNHOOKED = (
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    NodePaced,
+    NodePaced, ToolPolicySet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

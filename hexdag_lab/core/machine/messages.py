@@ -122,6 +122,13 @@ class ExpectSpending(_Order):
 
 
 @record
+class SetToolPolicy(_Order):
+    """Let another policy decide the run's later calls of tools. The reply says whether it does."""
+
+    tool_policy: Policy
+
+
+@record
 class SetModels(_Order):
     """Use other prices and settings for the run's further calls of models."""
 
@@ -786,6 +793,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
+    | SetToolPolicy
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
@@ -799,5 +807,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
-    CountUses,
+    CountUses, SetToolPolicy,
 )  # fmt: skip

@@ -268,7 +268,7 @@ class RunState(NamedTuple):
 
     @property
     def tool_policy(self) -> Policy:
-        """The `tool_policy` that it was started with, or the default."""
+        """The policy that decides its next call of a tool."""
         return self.tools.vote.policy
 
     @property
@@ -278,7 +278,7 @@ class RunState(NamedTuple):
 
     def policy_for(self, proposal: Proposal) -> Policy:
         """The policy that decides a proposal. The run's own never decides a tool call."""
-        return self.policy if proposal.call is None else self.tools.vote
+        return self.policy if proposal.call is None else self.tools.vote_on(proposal)
 
     @property
     def is_trying(self) -> bool:

@@ -152,6 +152,7 @@ class LiveGraph(FollowingRun):
         defined: The notebook's nodes when they were last looked for.
         modules: The user's modules that the notebook has imported.
         taken: The approved version that its cells were offered.
+        screen: What shows it below the cells. A new screen finds the one before it here, and takes over its outputs.
         on_sync: Called after each update.
         on_stop: Called when the run stops following.
         on_cell: Called after each cell, with the nodes that the cell has made.
@@ -193,7 +194,8 @@ class LiveGraph(FollowingRun):
         }
         for event, function in self._listeners.items():
             self.shell.events.register(event, function)
-        screens.show(self, "cells")
+        self.screen: object = old.screen if old else None
+        self.screen = screens.show(self, "cells")
 
     @property
     def feed(self) -> Feed:

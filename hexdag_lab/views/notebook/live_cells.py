@@ -26,7 +26,9 @@ class LiveCells:
 
     def __init__(self, graph: LiveGraph) -> None:
         self._graph, self._told = graph, set[str]()
-        self._displays = NodeDisplays(graph)
+        self._displays: NodeDisplays = NodeDisplays(graph)
+        if isinstance(graph.screen, LiveCells):
+            self._displays.take_over(graph.screen._displays)
         graph.on_sync, graph.on_cell, graph.on_stop = self._synced, self._displays.cell_ended, self._displays.stop
 
     def _synced(self) -> None:

@@ -103,6 +103,13 @@ class NodeDisplays:
         self._stops = [graph.feed.observe(lambda event: self._redraw_soon()), graph.feed.on_log(self._redraw_soon)]
         graph.shell.events.register("pre_run_cell", self._cell_begins)
 
+    def take_over(self, earlier: NodeDisplays) -> None:
+        """Keep the outputs up to date that cells got before the run was told again to follow them."""
+        with self._lock:
+            self._areas, self._tables = earlier._areas, earlier._tables
+            for _, area in self._areas.values():
+                area.buttons = None  # they act on the earlier graph
+
     def _cell_begins(self, _: object) -> None:
         self._cell_began = time.time()
 

@@ -29,7 +29,7 @@ from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice
-from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
@@ -74,6 +74,10 @@ SENTENCES = [
         "fit has lost an answer of gpt-4o, which is charged $0.04",
     ),
     (ev.CallRefused(1, 0.0, "fit", 1, Fraction(1, 25)), "fit lacks the money for a call that may cost $0.04"),
+    (
+        ev.ToolPolicySet(1, 0.0, HumanApproval(), "ada"),
+        f"ada changed who decides later calls of tools: {HumanApproval()}",
+    ),
     (ev.ModelsSet(1, 0.0, Models(), "ada"), "ada changed the prices or settings for calls of models"),
     (ev.RunResumed(1, 0.0, "bob"), "bob resumed the run"),
     (ev.RunFinished(1, 0.0, RunStatus.SUCCEEDED), "the run ended: SUCCEEDED"),

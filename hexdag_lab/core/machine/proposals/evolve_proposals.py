@@ -10,6 +10,7 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...proposals.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
+from ...votes.policies.tool_vote import ToolVote
 from ...votes.signed import Proof
 from .. import events as ev
 from ..discussion.evolve_turns import without_failure
@@ -130,6 +131,12 @@ def judged(state: RunState, e: ev.ProposalJudged) -> RunState:
     return _with_proposal(state, e.proposal, judged=e.judged)
 
 
+def tool_policy_set(state: RunState, e: ev.ToolPolicySet) -> RunState:
+    calls = (proposal for proposal in state.proposals.values() if proposal.call is not None)
+    earlier = FrozenDict({call.id: state.tools.vote_on(call) for call in calls})
+    return state._replace(tools=state.tools._replace(vote=ToolVote(e.tool_policy), earlier_votes=earlier))
+
+
 def _with_proposal(run: RunState, id_: str, /, **changes: Any) -> RunState:
     old = run.proposals[id_]
     changed: Proposal = _replace(old, **changes)
@@ -154,6 +161,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.BallotCast: ballot_cast,
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
+    ev.ToolPolicySet: tool_policy_set,
     ev.CallReferred: call_referred,
     ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,

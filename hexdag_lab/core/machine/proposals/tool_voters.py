@@ -99,7 +99,7 @@ def is_left_to_agents(state: RunState, proposal: Proposal) -> bool:
     electorate = proposal.electorate
     if electorate is None or not electorate.is_trusted:
         return False
-    needs = proposal.tally(state.tools.vote, state.at).needs
+    needs = proposal.tally(state.tools.vote_on(proposal), state.at).needs
     return bool(needs) and not any(seat.human and seat.id in needs for seat in electorate.seats)
 
 

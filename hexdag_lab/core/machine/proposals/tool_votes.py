@@ -6,6 +6,10 @@ from ...dag.changeset import Changeset
 from ...proposals.proposal import Proposal
 from ...proposals.tool_call import ProposedCall
 from ...votes.ballot import Choice
+from ...votes.policies.people import HumanApproval, OwnerDecides
+from ...votes.policies.presets import pair, solo
+from .. import events as ev
+from .. import messages as ms
 from ..step import Step
 from .apply_proposal import MOVED
 from .proposals import open_vote
@@ -30,6 +34,16 @@ def open_tool_vote(step: Step, call: ProposedCall) -> str:
     )
     open_vote(step, proposal)
     return id_
+
+
+def set_tool_policy(step: Step, m: ms.SetToolPolicy) -> None:
+    """Let the owner share a decision that they can take alone, or take it back. No stricter vote can be dropped so."""
+    state = step.state
+    by_one_person = (OwnerDecides(), HumanApproval(), solo(), pair())
+    may_change = m.by == state.owner and state.tool_policy in by_one_person and m.tool_policy in by_one_person
+    if may_change and not state.finished and m.tool_policy != state.tool_policy:
+        step.emit(ev.ToolPolicySet, tool_policy=m.tool_policy, by=m.by)
+    step.reply(step.state.tool_policy == m.tool_policy)
 
 
 def approvers(proposal: Proposal) -> tuple[str, ...]:

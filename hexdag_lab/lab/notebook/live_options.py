@@ -1,0 +1,83 @@
+"""What the options of `Lab.live` mean for a run that exists already."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from ...core.base.wording import listed
+from ...core.dag.options import exact
+from ...core.machine import messages as ms
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import ProposalState
+from ...core.runs.budget import Budget
+from ...core.votes.policies.custom import named, own_parts
+from ...core.votes.policies.presets import policy_of, tool_policy_of
+from ...core.votes.policy import Policy
+from ..connection.connection import Connection
+from ..inputs import checked_goal
+
+
+def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any]) -> list[str]:
+    """Give a run the options that it can still take, and return warnings about the rest."""
+    state = connection.feed(run_id).state
+    ignored = [name for name, value in options.items() if value is not None and _differs(state, name, value)]
+    remarks = []
+    if "tool_policy" in ignored and (policy := tool_policy_of(options["tool_policy"])) is not None:
+        message = ms.SetToolPolicy(time.time(), connection.owner.id, connection.shipping.policy(policy))
+        if connection.command(run_id, message):
+            ignored.remove("tool_policy")
+            if any(proposal.call is not None for proposal in state.open_proposals()):
+                remarks.append(
+                    f"tool_policy= decides the later calls of run {run_id}. "
+                    f"Those that wait already keep their policy, so {state.owner} can decide them in lab.inbox()"
+                )
+    if ignored:
+        remarks.append(_describe_ignored(state, ignored))
+    return remarks
+
+
+def _differs(state: RunState, name: str, value: Any) -> bool:
+    match name:
+        case "inputs":
+            return False
+        case "schedule":
+            return bool(value != state.schedule)
+        case "goal":
+            return checked_goal(value) != state.discussion.goal
+        case "policy":
+            return not _is_same_policy(policy_of(value), state.policy)
+        case "tool_policy":
+            return not _is_same_policy(tool_policy_of(value), state.tool_policy)
+        case "budget":
+            budget = value if isinstance(value, Budget) else Budget(cost=exact(value, "budget"))
+            return (state.budget or Budget()) not in (budget, _with_raises(state, budget))
+    return True
+
+
+def _is_same_policy(given: Policy | None, stored: Policy) -> bool:
+    """A user's own class counts by its name, because its pickle may differ between sessions."""
+    text = repr(stored)
+    for own in own_parts(stored):
+        text = text.replace(own.code, "")
+    return given == stored or (given is not None and repr(named(given, lambda own: "")) == text)
+
+
+def _with_raises(state: RunState, budget: Budget) -> Budget:
+    """The cell that has started a run still has its first budget."""
+    for proposal in state.proposals.values():
+        if proposal.raises is not None and proposal.state is ProposalState.APPLIED:
+            budget = budget.plus(proposal.raises)
+    return budget
+
+
+def _describe_ignored(state: RunState, names: list[str]) -> str:
+    options = listed([f"{name}=" for name in names])
+    text = f"run {state.run} exists already, so it ignores {options}. "
+    if "budget" in names and state.budget is not None:
+        text += "run.raise_budget(…) adds to its limits. "
+    text += f"For a new run, call lab.attach({state.run!r}).unfollow(), and give lab.live another name"
+    if state.steps.actors:
+        text += f"; that run repeats the actions of {', '.join(state.steps.actors)}"
+    return text
