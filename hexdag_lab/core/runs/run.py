@@ -16,7 +16,7 @@ from .files import Files
 from .items import NO_ITEMS, ItemChoice, ItemRecord
 from .model_calls import NO_CALLS, CallTotals
 from .reuse import UNUSED, Reuse
-from .shards import SHARD_FENCES, Spread
+from .shards import SHARD_FENCES, ShardTable
 from .value import Kept
 
 
@@ -197,10 +197,10 @@ class NodeRecord(NamedTuple):
     items: ItemRecord = NO_ITEMS
     saw: int = 0
     calls: CallTotals = NO_CALLS
-    spread: Spread | None = None
+    spread: ShardTable | None = None
 
     @property
-    def live_spread(self) -> Spread | None:
+    def live_spread(self) -> ShardTable | None:
         """Its shards, until the task that gathers their results has started. That one is like any attempt."""
         if self.spread is None or not self.submitted or self.spread.worker_of(self.fence) is not None:
             return None

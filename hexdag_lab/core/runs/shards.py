@@ -116,7 +116,7 @@ class Shard(NamedTuple):
         return self.items - self.aside
 
 
-class Spread(NamedTuple):
+class ShardTable(NamedTuple):
     """The shards of one attempt.
 
     Attributes:
@@ -167,17 +167,17 @@ class Spread(NamedTuple):
     def runs_alone(self, item: int) -> bool:
         return self.losses.get(str(item), 0) >= ALONE_AFTER
 
-    def with_shard(self, worker: str, shard: Shard) -> Spread:
+    def with_shard(self, worker: str, shard: Shard) -> ShardTable:
         return self._replace(shards=self.shards.updated({worker: shard}))
 
-    def after_report(self, worker: str, report: ShardReport) -> Spread:
+    def after_report(self, worker: str, report: ShardReport) -> ShardTable:
         shard = self.shards[worker]
         items = shard.items.difference(report.ended)
         aside = items.intersection(shard.aside if report.aside is None else report.aside)
         shard = shard._replace(items=items, aside=aside, occupied=max(report.places, shard.places))
         return self.with_shard(worker, shard)._replace(plan=self.plan or report.plan)
 
-    def after_progress(self, progress: ShardProgress, number: int, allowed: int) -> Spread:
+    def after_progress(self, progress: ShardProgress, number: int, allowed: int) -> ShardTable:
         """`allowed` counts the leased items and the retries."""
         spread = self.after_report(progress.worker, progress.report)
         shard = spread.shards[progress.worker]
@@ -192,7 +192,7 @@ class Spread(NamedTuple):
         spread = spread.with_shard(progress.worker, shard)
         return spread._replace(leased=leased, returned=self.returned.difference(progress.leased))
 
-    def after_change(self, fence: int, change: ShardChange, worker: str, at: float) -> Spread:
+    def after_change(self, fence: int, change: ShardChange, worker: str, at: float) -> ShardTable:
         spread = self._replace(changed_at=at)
         if not all(shard.is_idle for shard in self.shards.values()):
             spread = spread._replace(seconds=self.seconds + at - self.changed_at)

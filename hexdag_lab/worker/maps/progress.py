@@ -37,7 +37,7 @@ class Pending(NamedTuple):
     stops: bool = False
 
 
-class _Taken(NamedTuple):
+class _ReportUnderWay(NamedTuple):
     pending: Pending
     answers: list[asyncio.Future[bool]]
     were_quick: bool
@@ -68,7 +68,7 @@ class ItemProgress:
         self._ended: EndedItems = {}
         self._has_slow_item = False  # among those in `_ended`
         self._asking: dict[int, asyncio.Future[bool]] = {}
-        self._taken: _Taken | None = None
+        self._taken: _ReportUnderWay | None = None
         self._has_news = self._is_closed = False
         self._resumes = 0
         self._error: BaseException | None = None
@@ -176,7 +176,7 @@ class ItemProgress:
             starting = [] if self.is_stopping else list(self._asking)
             pending = Pending(self._ended, starting, self._unstarted, self._is_closed and self._unfinished > 0)
             answers = list(self._asking.values())
-            self._taken = _Taken(pending, answers, not self._has_slow_item, self._resumes, self._is_closed)
+            self._taken = _ReportUnderWay(pending, answers, not self._has_slow_item, self._resumes, self._is_closed)
             self._ended, self._asking = {}, {}
             self._has_news = self._has_slow_item = False
             return pending

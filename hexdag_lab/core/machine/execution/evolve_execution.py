@@ -11,7 +11,7 @@ from dataclasses import replace
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
-from ...runs.shards import Spread
+from ...runs.shards import ShardTable
 from ...runs.value import Kept
 from .. import events as ev
 from .. import messages as ms
@@ -44,7 +44,7 @@ def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
 
 def shard_changed(state: RunState, e: ev.ShardChanged) -> RunState:
     rec = state.nodes[e.node]
-    spread = (rec.spread or Spread(e.version, e.fence)).after_change(e.fence, e.change, e.worker, e.at)
+    spread = (rec.spread or ShardTable(e.version, e.fence)).after_change(e.fence, e.change, e.worker, e.at)
     rec = rec._replace(spread=spread)
     if spread.plan is not None:
         rec = rec._replace(items=rec.items._replace(unstarted=spread.unleased))

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ...dag.node import NodeSpec
 from ...runs.run import RunStatus
-from ...runs.shards import MAX_ASKING, Spread
+from ...runs.shards import MAX_ASKING, ShardTable
 from ..state import RunState
 from .maps import allowed_items, has_wrong_key
 
@@ -20,7 +20,7 @@ class ItemLeases(NamedTuple):
 
     state: RunState
     node: str
-    spread: Spread
+    spread: ShardTable
     now: float
 
     @property

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from ...runs.model_calls import MapReport
 from ...runs.run import lacks_setup
-from ...runs.shards import ItemLease, ShardChange, ShardProgress, ShardReport, Spread
+from ...runs.shards import ItemLease, ShardChange, ShardProgress, ShardReport, ShardTable
 from ...runs.steps import Wake
 from ...runs.worker import WorkerState
 from .. import effects as ef
@@ -25,7 +25,7 @@ _End = ms.Failed | ms.Lost | ms.Skipped | ms.Suspended | ms.Unbegun
 _OfTask = ms.Started | ms.Checkpointed | ms.SlotKept | _End
 
 
-def _spread(state: RunState, node: str) -> Spread | None:
+def _spread(state: RunState, node: str) -> ShardTable | None:
     """Return the shards of a node, until the task that gathers their results has started."""
     rec = state.nodes.get(node)
     return None if rec is None or state.resting else rec.live_spread
@@ -90,7 +90,7 @@ def route(step: Step, m: ms.Message) -> ms.Message | None:
     return None
 
 
-def _started(step: Step, m: ms.Started, spread: Spread) -> None:
+def _started(step: Step, m: ms.Started, spread: ShardTable) -> None:
     if (worker := spread.worker_of(m.fence)) is not None:
         if m.worker != worker or m.repeat:  # the pool repeats it, but that knows nothing of its leases
             _lose(step, m.node, m.fence, f"its worker {worker} is gone")
@@ -110,7 +110,7 @@ def _lose(step: Step, node: str, fence: int, why: str) -> None:
         attempt_failures.lost(step, lost)
 
 
-def _goes_on_after(step: Step, m: _End, spread: Spread) -> bool:
+def _goes_on_after(step: Step, m: _End, spread: ShardTable) -> bool:
     """End a shard. Return False if its whole attempt ends in that way."""
     worker = spread.worker_of(m.fence)
     has_items = worker is not None and bool(spread.shards[worker].items)
