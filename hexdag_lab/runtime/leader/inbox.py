@@ -56,7 +56,7 @@ class Inbox:
         """Let `take` return, though there may be nothing; from any thread."""
         self._woken = True
         if asyncio._get_running_loop() is self._loop:
-            self._there.set()
+            self._loop.call_soon(self._there.set)  # not at once, or the next `take` would clear it
             return
         with suppress(RuntimeError):  # the loop is closed, so nobody takes messages any more
             self._loop.call_soon_threadsafe(self._there.set)
