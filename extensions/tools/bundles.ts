@@ -48,7 +48,10 @@ async function bundle(source: string, format: Format): Promise<{ code: string; p
     write: false,
   });
   const packages = Object.keys(metafile.inputs).flatMap((file) => file.match(PACKAGE)?.[0] ?? []);
-  return { code: outputFiles.map((file) => file.text).join(""), packages: [...new Set(packages)].sort() };
+  const text = outputFiles.map((file) => file.text).join("");
+  // Inside a page, "<!--" can hide the end of its script element. Strings and patterns read this escape as "<".
+  const code = text.replaceAll("<!--", "\\x3C!--");
+  return { code, packages: [...new Set(packages)].sort() };
 }
 
 function credit(folder: string): string {
