@@ -130,6 +130,7 @@ def test_the_version_is_the_same_everywhere() -> None:
 #: the name of several types, and why that is needed
 SHARED_NAMES = {
     "Effect": "what the world does after a decision, and what a proposal does to a run",
+    "Items": "the released counts of a map, which print with this name, and the Panel component",
 }
 
 

@@ -22,7 +22,7 @@ def tell(connection: Connection, run_id: str, agent: str, text: str, by: str, vi
     if not isinstance(text, str):
         raise TypeError(f"the message must be text, not {type(text).__name__}")
     try:
-        id_ = connection.command(run_id, ms.Tell(time.time(), by, agent, text, via))
+        id_ = connection.command(run_id, ms.TellAgent(time.time(), by, agent, text, via))
     except Refused as refused:
         if refused.rule != "no-leader":
             raise

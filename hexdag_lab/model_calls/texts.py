@@ -1,7 +1,7 @@
 """The texts of calls, and how they are stored. They have no header, no query and no key.
 
 A *batch* is a blob with a JSON list of `CallTexts`. Each turn of a conversation repeats all earlier ones, so a request
-may be stored as a list of new text and of `Span`s of earlier requests. Those are always of the same attempt, so the
+may be stored as a list of new text and of spans of earlier requests. Those are always of the same attempt, so the
 same journal names their batches, and `gc` and exports keep them.
 """
 
@@ -82,7 +82,7 @@ class CallTexts(NamedTuple):
         return response.answer
 
 
-class Span(NamedTuple):
+class RequestSpan(NamedTuple):
     """Some characters of the request at a position in a batch. An empty `sha256` means the batch of the span itself."""
 
     sha256: str
@@ -109,10 +109,10 @@ class _EarlierRequest:
     def memory(self) -> int:
         return len(self.text) + ANCHOR_BYTES * len(self.anchors)
 
-    def span(self, start: int, end: int) -> Span:
+    def span(self, start: int, end: int) -> RequestSpan:
         if self.batch is None:
-            return Span("", 0, self.position, start, end)
-        return Span(self.batch.sha256, self.batch.size, self.position, start, end)
+            return RequestSpan("", 0, self.position, start, end)
+        return RequestSpan(self.batch.sha256, self.batch.size, self.position, start, end)
 
 
 class TextWriter:
@@ -147,9 +147,9 @@ class TextWriter:
         self._max_memory = 0
         self._shrink_to(0)
 
-    def _encode(self, request: _EarlierRequest) -> str | list[str | Span]:
+    def _encode(self, request: _EarlierRequest) -> str | list[str | RequestSpan]:
         text = request.text
-        parts: list[str | Span] = []
+        parts: list[str | RequestSpan] = []
         new_anchors: list[tuple[int, int]] = []
         rest = len(text)
         offsets = [match.start() for match in _ANCHOR_END.finditer(text, ANCHOR_LENGTH)]
@@ -172,7 +172,7 @@ class TextWriter:
         parts.append(text[:rest])
         return [part for part in reversed(parts) if part]
 
-    def _find_repeat(self, text: str, anchor: int, offset: int, end: int) -> tuple[int, Span] | None:
+    def _find_repeat(self, text: str, anchor: int, offset: int, end: int) -> tuple[int, RequestSpan] | None:
         """Return where a repeated passage around an offset starts, and where it is stored."""
         if anchor not in self._anchors:
             return None
@@ -278,7 +278,7 @@ class TextReader:
             found.append((CallText(batch, part.position), part.start + first, part.start + last))
         return found
 
-    def _entry(self, where: CallText) -> tuple[CallTexts, list[str | Span]]:
+    def _entry(self, where: CallText) -> tuple[CallTexts, list[str | RequestSpan]]:
         """Return a call's texts without its request, and the parts of that."""
         batch = self._batch(where.batch)
         if not isinstance(batch, list) or not 0 <= where.position < len(batch):
@@ -301,15 +301,15 @@ class TextReader:
         return self._batches[batch]
 
 
-def _decode_part(stored: object, own_position: int) -> str | Span:
+def _decode_part(stored: object, own_position: int) -> str | RequestSpan:
     match stored:
         case str():
             return stored
         # Only backwards in its own batch, so that there is no cycle.
         case [str(sha256), int(size), int(position), int(start), int(end)] if sha256 or position < own_position:
-            return Span(sha256, size, position, start, end)
+            return RequestSpan(sha256, size, position, start, end)
     raise SchemaError(DAMAGED)
 
 
-def _length(part: str | Span) -> int:
+def _length(part: str | RequestSpan) -> int:
     return len(part) if isinstance(part, str) else part.end - part.start

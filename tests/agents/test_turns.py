@@ -233,7 +233,7 @@ def test_messages_are_signed_by_people_and_go_to_agents_that_can_answer(lab):
         ("bye", proof, "signed-edited"),
         ("hello", proof, "replayed"),
     ]:
-        _, effects = decide(run.state, ms.Tell(run.state.at, lab.owner.id, "planner", text, "notebook", given))
+        _, effects = decide(run.state, ms.TellAgent(run.state.at, lab.owner.id, "planner", text, "notebook", given))
         assert effects[0].value.rule == rule
 
 

@@ -281,7 +281,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Propose: proposals.propose,
     ms.CastBallot: proposals.cast_ballot,
     ms.AnswerQuestion: questions.answer,
-    ms.Tell: turns.tell,
+    ms.TellAgent: turns.tell,
     ms.Replied: turns.replied,
     ms.TryOut: trials.try_out,
     ms.StartStudy: study.start,

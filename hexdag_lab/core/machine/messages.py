@@ -91,7 +91,7 @@ class StartRun(_Sent):
 
 
 @record
-class Tell(_Order):
+class TellAgent(_Order):
     """A person's message to an agent. The answer is the id of its turn."""
 
     agent: str
@@ -789,7 +789,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
-    | SlotKept | Tell | Replied
+    | SlotKept | TellAgent | Replied
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
@@ -803,7 +803,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, Tell,
+    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

@@ -372,7 +372,7 @@ class _Audit:
             case ev.QuestionAnswered():
                 self._answer(event)
             case ev.TurnBegan(occasion="message"):
-                told = ms.Tell(event.at, event.by, event.agent, event.text, event.via, event.proof)
+                told = ms.TellAgent(event.at, event.by, event.agent, event.text, event.via, event.proof)
                 self._signature(event.seq, told, event.at)
             case ev.TrialStarted():
                 m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof, event.plan)
@@ -539,7 +539,7 @@ class _Audit:
         """The proof that a message is from its agent, in words."""
         kinds: dict[type, str] = {ms.CastBallot: "the ballot", ms.AnswerQuestion: "the answer", ms.TryOut: "the trial"}
         kinds[ms.SubmitExperiment] = "the experiment"
-        kinds[ms.Tell] = "the message"
+        kinds[ms.TellAgent] = "the message"
         what = f"{kinds.get(type(m), 'the proposal')} of {m.by}"
         if m.by not in self.state.seats:
             self.wrong(seq, f"{what}: {m.by} is not a member of this run")

@@ -21,7 +21,7 @@ RECENT = 2048  #: events that always stay in memory
 PAGE = 256  #: events that are moved together
 
 
-class _Page(NamedTuple):
+class _EventPage(NamedTuple):
     """Stands in the list for each event that is at this place in the file."""
 
     offset: int
@@ -32,7 +32,7 @@ class EventPages:
     """Not thread-safe. An event that is read again stays in memory, because screens read the same ones repeatedly."""
 
     def __init__(self) -> None:
-        self._events: list[AnyEvent | _Page] = []
+        self._events: list[AnyEvent | _EventPage] = []
         self._passed = 0  # how many have had their turn to be moved
         self._file: IO[bytes] | None = None
         self._size = 0
@@ -50,7 +50,7 @@ class EventPages:
 
     def read(self, start: int, stop: int) -> list[AnyEvent]:
         for position in range(start, min(stop, self._passed)) if self._size else ():
-            if isinstance(page := self._events[position], _Page):
+            if isinstance(page := self._events[position], _EventPage):
                 self._move_in(page)
         return cast("list[AnyEvent]", self._events[start:stop])
 
@@ -65,12 +65,12 @@ class EventPages:
         self._file.seek(self._size)
         if self._file.write(data) < len(data):
             raise OSError("the disk is full")
-        page = _Page(self._size, len(data))
+        page = _EventPage(self._size, len(data))
         self._size += page.size
         for position in events:
             self._events[position] = page
 
-    def _move_in(self, page: _Page) -> None:
+    def _move_in(self, page: _EventPage) -> None:
         assert self._file is not None
         self._file.seek(page.offset)
         for position, event in pickle.loads(zlib.decompress(self._file.read(page.size))).items():

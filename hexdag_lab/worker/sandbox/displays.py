@@ -27,7 +27,7 @@ SafeText = Annotated[str, AfterValidator(safe)]
 _Short = Annotated[str, Field(max_length=5000), AfterValidator(safe)]
 _Png = Annotated[str, AfterValidator(_png)]
 _Size = Annotated[int, Field(ge=0, lt=2**63)]
-_Scalar = bool | Annotated[int, Field(gt=-(2**1000), lt=2**1000)] | float | _Short | None
+_JsonScalar = bool | Annotated[int, Field(gt=-(2**1000), lt=2**1000)] | float | _Short | None
 _Metric = float | Literal["nan", "inf", "-inf"]
 _Piece = _Short | Annotated[list[_Short], Field(min_length=1, max_length=1)]  # of an outline
 
@@ -42,19 +42,19 @@ class _ColumnHead(Checked):
     name: _Short
     type: _Short
     missing: _Size = 0
-    min: _Scalar = None
-    max: _Scalar = None
+    min: _JsonScalar = None
+    max: _JsonScalar = None
 
 
 class _RowLabels(Checked):
     names: list[_Short]
-    rows: list[list[_Scalar]]
+    rows: list[list[_JsonScalar]]
 
 
 class _TableData(Checked):
     shape: list[_Size]
     columns: list[_ColumnHead]
-    rows: list[list[_Scalar]]
+    rows: list[list[_JsonScalar]]
     index: _RowLabels = _RowLabels(names=[], rows=[])
     series: bool = False
 

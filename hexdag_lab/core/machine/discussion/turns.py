@@ -53,7 +53,7 @@ def ask_late_planner(step: Step, seat: Seat) -> None:
         step.emit(ev.TurnBegan, agent=seat.id, occasion="plan")
 
 
-def tell(step: Step, m: ms.Tell) -> None:
+def tell(step: Step, m: ms.TellAgent) -> None:
     refused = _why_not_told(step.state, m) or signatures.refused(step.state, m, step.at)
     if refused is not None:
         return step.reply(refused)
@@ -69,7 +69,7 @@ def may_tell(state: RunState, name: str) -> bool:
     return seat is not None and seat.human and seat.role is not Role.OBSERVER
 
 
-def _why_not_told(state: RunState, m: ms.Tell) -> Refused | None:
+def _why_not_told(state: RunState, m: ms.TellAgent) -> Refused | None:
     if not may_tell(state, m.by):
         text = f"only a person who may propose can tell an agent what to do, not {m.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")

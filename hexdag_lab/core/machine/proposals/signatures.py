@@ -20,7 +20,7 @@ from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, TRIAL
 from .. import messages as ms
 from ..state import RunState
 
-Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.Tell
+Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.TellAgent
 
 _ELSEWHERE = "sign it for this run and this proposal"
 _EDITED = "sign what you mean, and send just that"
@@ -71,7 +71,7 @@ def claims(state: RunState, m: Signable) -> Claims:
         question = state.questions[m.question]
         digest = hash_of((question.id, question.number, signable(question.ask))).hex()
         return {"type": ANSWER, **who, "question": m.question, "digest": digest, "value": m.value, "via": m.via}
-    if isinstance(m, ms.Tell):
+    if isinstance(m, ms.TellAgent):
         return {"type": MESSAGE, **who, "to": m.agent, "text": m.text, "via": m.via}
     if isinstance(m, ms.TryOut):
         return {"type": TRIAL, **who, "proposal": m.proposal, "via": m.via, **_tried(state, m)}
