@@ -70,13 +70,13 @@ from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
-from .core.proposals.proposal import Proposal
+from .core.proposals.proposal import Proposal, ProposalState, Request
 from .core.proposals.turn import AgentTurn
 from .core.runs.agent_calls import Call, CallOutcome
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
 from .core.votes.agent import event_patterns
-from .core.votes.ballot import Ballot
+from .core.votes.ballot import Ballot, Choice
 from .lab import Run
 from .model_calls.agent_link import AgentLink
 from .runtime.agents.agent_runner import Context
@@ -851,13 +851,36 @@ def _is_hidden(run: RunView, node: str) -> bool:
 
 
 def _own(context: Context) -> str:
-    mine = [p for p in context.run.proposals.values() if p.by == context.agent]
-    return "; ".join(_latest([f"{p.summary}: {p.state.value.lower()}" for p in mine]))
+    mine = [p for p in context.run.state.proposals.values() if p.by == context.agent]
+    revised = {p.in_reply_to for p in mine}
+    return "; ".join(_latest([f"{p.summary}: {_outcome(p, revised)}" for p in mine]))
+
+
+def _outcome(proposal: Proposal, revised: set[str]) -> str:
+    """A request for changes can end a vote as rejected, but is no rejection of the idea."""
+    if proposal.version is None and proposal.id in revised:
+        return "replaced by your next revision"
+    is_refused = any(ballot.choice is Choice.REJECT for ballot in proposal.ballots)
+    if proposal.state is ProposalState.REJECTED and proposal.requests and not is_refused:
+        return "changes were requested"
+    return proposal.state.value.lower()
+
+
+def _open_requests(context: Context) -> list[Request]:
+    """The requests for changes, without those on earlier revisions of a change that is applied."""
+    proposals = context.run.state.proposals
+    settled = set()
+    for proposal in proposals.values():
+        earlier = proposal.in_reply_to if proposal.version is not None else ""
+        while earlier in proposals:
+            settled.add(earlier)
+            earlier = proposals[earlier].in_reply_to
+    return [request for id_, requests in context.feedback.items() if id_ not in settled for request in requests]
 
 
 def _requests_text(context: Context, turn: AgentTurn | None) -> list[str]:
     """The part of a prompt with requests for changes, unless it has the whole review of a proposal."""
-    asked = [request for requests in context.feedback.values() for request in requests]
+    asked = _open_requests(context)
     if not asked or (turn is not None and turn.proposal):
         return []
     lines = _latest([f"- {words_of(context.run.state, request.by, request.text)}" for request in asked])

@@ -7,6 +7,7 @@ import sys
 import traceback
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from pathlib import Path
+from types import ModuleType
 from typing import TypeVar
 
 from ..core.base.errors import HexdagError
@@ -16,6 +17,11 @@ T = TypeVar("T")
 
 def load(target: str, kind: type[T], default: str) -> T:
     """Run a file and return the value of type `kind` that `target` names; `default` is used if it has no name."""
+    return load_with_module(target, kind, default)[0]
+
+
+def load_with_module(target: str, kind: type[T], default: str) -> tuple[T, ModuleType]:
+    """Return the value of `load`, and the module that has it."""
     file, _, name = target.partition(":")
     path = Path(file).resolve()
     how = f"write FILE.py:NAME, where NAME is a {kind.__name__} in it"
@@ -39,4 +45,4 @@ def load(target: str, kind: type[T], default: str) -> T:
     if not isinstance(found, kind):
         names = ", ".join(sorted(key for key, value in vars(module).items() if isinstance(value, kind)))
         raise HexdagError(f"{file} has no {kind.__name__} named {name or default!r}; it has {names or 'none'}")
-    return found
+    return found, module

@@ -49,16 +49,22 @@ def check_start(
 def check_inputs(dag: Dag, inputs: Mapping[str, Any], *, is_planned: bool = False) -> None:
     """Raise `UnboundParameter` for inputs that match nothing, and for required parameters that get no value."""
     if inputs and not is_planned:  # else they may be for nodes that agents will add
-        _check_names(dag, inputs)
-    missing = [(name, param) for name, entry in dag.entries.items() for param in unbound_params(entry, inputs)]
-    if missing:
-        name, param = min(missing)
-        param = dag.nodes[name].input_for(param)
+        check_input_names(dag, inputs)
+    if missing := missing_inputs(dag, inputs):
+        name, param = missing[0]
         text = f"input {param!r} is missing: {name} needs it"
         raise UnboundParameter(f"{text}; start(dag, inputs={{{param!r}: …}})")
 
 
-def _check_names(dag: Dag, inputs: Iterable[str]) -> None:
+def missing_inputs(dag: Dag, inputs: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return (node, name of the input) for each required parameter that gets no value, sorted."""
+    entries = dag.entries.items()
+    return sorted(
+        (name, entry.spec.input_for(param)) for name, entry in entries for param in unbound_params(entry, inputs)
+    )
+
+
+def check_input_names(dag: Dag, inputs: Iterable[str]) -> None:
     """Raise `UnboundParameter` for inputs that match nothing."""
     free = {name: _free(dag, name) for name in dag}
     by_name = {

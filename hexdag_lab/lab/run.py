@@ -23,6 +23,7 @@ from ..core.base.safe_text import safe
 from ..core.base.wording import first_few
 from ..core.dag.cells import CELLS, has_regions
 from ..core.dag.changeset import Changeset, Running
+from ..core.dag.code.display.export import ExportedModule
 from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
@@ -1308,11 +1309,10 @@ class Run:
         Example:
             >>> Path("approved.py").write_text(run.code())
         """
-        view = self.view
-        number = view.state.version if version is None else view.version(version).number
-        if has_regions(view.state.dag.nodes.get(CELLS)):
-            return file_support().text_of_run(view.state, number)
-        return version_code(view.state, number, earlier=stored_functions(self._connection.shipping))
+        exported = export_code(self, version)
+        if exported.warning:
+            warnings.warn(exported.warning, stacklevel=2)
+        return exported.text
 
     def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
         """Compare graph, parameters, metrics and previews of two versions, two nodes or two runs.
@@ -1592,3 +1592,12 @@ def _run_of_study(connection: Connection, run_id: str) -> Run:
 
 
 Study.run_type = _run_of_study  # a study cannot import what opens it
+
+
+def export_code(run: Run, version: int | None = None) -> ExportedModule:
+    """Return the text of `run.code()` with its warning, which is not issued."""
+    view = run.view
+    number = view.state.version if version is None else view.version(version).number
+    if has_regions(view.state.dag.nodes.get(CELLS)):
+        return ExportedModule(file_support().text_of_run(view.state, number))
+    return version_code(view.state, number, earlier=stored_functions(run._connection.shipping))

@@ -18,7 +18,7 @@ from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
-from ..lab.run import run_holding, run_of_trial
+from ..lab.run import export_code, run_holding, run_of_trial
 from ..lab.trial import TrialHandle
 from ..plain_files.cell_search import Search
 from ..plain_files.reporting.report import Report
@@ -69,7 +69,7 @@ def render(value: object, screen: Screen) -> Any:
 
             lab = lab_of(run)
             standings = lab.standings(run.agents)
-            return report(run.events(), run.log(), standings, lab.owner.id, view=run.view, code=run.code())
+            return report(run.events(), run.log(), standings, lab.owner.id, view=run.view, code=export_code(run).text)
         case "cell", Search() as search:
             from .notebook.study_outputs import StudyOutputs
 

@@ -36,5 +36,7 @@ def test_a_message_gets_a_revision_and_after_the_end_an_answer(pages: Pages, tmp
         assert run.wait(30) == {"write": "2 words on pumps"}
         tell("why?")
         expect(thread).to_contain_text("Because <img src=x>", timeout=30_000)
+        page.evaluate("() => { const now = Date.now; Date.now = () => now() + 3 * 3600_000; }")
+        expect(thread.locator(".post-head").last).to_contain_text("3 h")
         assert page.evaluate("document.documentElement.scrollWidth") <= 390
     assert pages.errors == []

@@ -44,3 +44,20 @@ def test_new_code_keeps_those_whose_parameters_it_has(wrap):
 def test_wrong_ones_are_refused(inputs):
     with pytest.raises(hx.DagError, match="both: "):
         hx.Dag.of(LOUD, hx.NodeSpec("both", join, inputs=inputs))
+
+
+def test_they_outlast_each_way_to_change_a_map():
+    @hx.node(name="loud", each="words")
+    def repeat(word, times=2):
+        return word * times
+
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(DAG, inputs={"makers": ["a"], "topic": "pumps"})
+        run.wait(30)
+        assert run.try_out(repeat).wait(30)["loud"] == ["aa"]
+        run.reload(repeat, rerun=True).wait(30)
+        assert run.wait(30)["both"] == "pumps ['aa']"
+        run.set_params("loud", {"times": 3}).wait(30)
+        assert run.wait(30)["both"] == "pumps ['aaa']"
+        run.rewrite("loud", "def repeat(word, times):\n    return times", rerun=True).wait(30)
+        assert run.wait(30)["both"] == "pumps [3]"

@@ -5,9 +5,11 @@ from __future__ import annotations
 import threading
 
 import hexdag_lab as hx
+from hexdag_lab.views.model.card_model import card
 from hexdag_lab.views.model.discussion import Thread
 from hexdag_lab.views.model.run_panel import header
-from tests.agents.test_turns import ask_for_more, broken, gated, proposal, start, write
+from hexdag_lab.views.render import svg
+from tests.agents.test_turns import ask_for_more, broken, gated, plan, proposal, start, write
 from tests.agents.test_turns import lab as lab
 
 
@@ -17,7 +19,8 @@ def test_the_thread_has_each_revision_with_its_changes_and_ends_at_the_limit(lab
     posts = Thread(lab.owner.id).data(state)["posts"]
     assert [post["by"] for post in posts] == ["planner", "reviewer"] * 4 + ["planner"]
     revisions = [(post["revision"]["since"], post["revision"]["changes"]) for post in posts[:4:2]]
-    assert revisions == [("", ["+ write (words=1)"]), ("revision 1", ["~ write (words=2)"])]
+    assert revisions == [("", ["+ write (words=1)"]), ("revision 1", ["~ write (words 1 → 2)"])]
+    assert "revision 3, replaces revision 2" in card(state, state.proposals[posts[4]["key"]], 0)["standing"]
     assert "3 revisions" in posts[-1]["did"]
     assert "3 revisions" in header(state, {})["troubles"][0]
 
@@ -46,3 +49,20 @@ def test_a_sealed_ballot_stays_sealed_in_the_thread(lab):
     state = run.feed.wait(lambda state: bool(state.proposals[id_].ballots), 20)
     post = Thread(lab.owner.id).data(state)["posts"][-1]
     assert (post["by"], post["did"], post["text"]) == ("reviewer", "voted", "")
+
+
+def test_a_new_value_stands_beside_the_default_that_it_replaces(lab):
+    run = start(lab, lambda turn, context: plan(turn, context) if turn.text else None, dag=hx.Dag.of(write))
+    run.wait(20)
+    run.tell("planner", "more")
+    id_ = proposal(run, 1).id
+    assert card(run.state, run.state.proposals[id_], 0)["changes"] == ("~ write (words 0 → 1)",)
+
+
+def test_a_title_names_nodes_that_are_no_series_and_a_new_node_that_fails_is_not_green(lab):
+    run = lab.start(hx.Dag.of())
+    nodes = [hx.NodeSpec(name, broken) for name in ("read_1", "sum_1", "write_1")]
+    id_ = run.propose(hx.Changeset.between(run.dag, hx.Dag.of(*nodes))).id
+    state = run.feed.wait(lambda state: state.resting and state.version == 2, 20)
+    assert state.proposals[id_].action == "add read_1, sum_1 and write_1"
+    assert svg.FRAMES[svg.ADDED] not in svg._node("read_1", state.nodes["read_1"].state, svg.ADDED, 0, 0)

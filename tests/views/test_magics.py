@@ -183,6 +183,52 @@ def test_with_a_goal_a_live_notebook_leaves_the_catalog_to_the_planner(notebook:
     assert notebook.names["run"].wait(30) == {"own": 2}
 
 
+RESEARCH = "@hx.node(each='firms')\ndef research(firm): return ask(firm) * {}"
+PLANNED = """
+def ask(text): return text
+def plan(turn, context):
+    return context.change().add_node(hx.NodeSpec(NAME, research, inputs={'firms': 'makers'}))
+lab = hx.Lab(pool='inline', store='memory://', catalog=hx.Catalog(research), policy='autopilot')
+lab.add_agent(hx.Agent('planner', plans=True, reply=plan))
+run = lab.live('r', goal='Find it', inputs={'makers': ['a']})
+run.wait(30)
+"""
+
+
+def planned(notebook: Notebook, name: str) -> hx.Run:
+    for cell in (f"import hexdag_lab as hx\nNAME = {name!r}", RESEARCH.format(1), PLANNED):
+        notebook.run(cell)
+    return notebook.names["run"]
+
+
+@pytest.mark.parametrize("name", ["research_1", "research"])
+def test_each_edit_of_a_planned_function_offers_a_reload_that_keeps_the_wiring(
+    notebook: Notebook, monkeypatch, name
+) -> None:
+    run = planned(notebook, name)
+    buttons = []
+    monkeypatch.setattr("hexdag_lab.views.notebook.live_cells.in_kernel", lambda: True)
+    monkeypatch.setattr("hexdag_lab.views.notebook.live_cells.display", buttons.append)
+    for times in (2, 3):
+        assert "run.reload(research, rerun=True)" in notebook.run(RESEARCH.format(times))
+        assert notebook.run("pass") == ""
+    buttons[-1].yes.click()
+    assert run.wait(30) == {name: ["aaa"]}, buttons[-1].said.value
+    assert f"outdated: {name} (ask changed)" in notebook.run("def ask(text): return 'b'")
+
+
+def test_a_cell_keeps_the_inputs_that_a_planner_has_given_its_node(notebook: Notebook) -> None:
+    run = planned(notebook, "research_1")
+    cell = "@hx.node\ndef own(names=()): return list(names) * {}"
+    notebook.run(cell.format(1))
+    run.wait(30)
+    wired = run.dag.nodes["own"].but(inputs={"names": "makers"})
+    run.propose(hx.Changeset.on(run.dag).replace_node("own", wired, finished="rerun")).wait(30)
+    assert run.wait(30)["own"] == ["a"]
+    notebook.run(cell.format(2))
+    assert run.wait(30)["own"] == ["a", "a"]
+
+
 # -- %%propose
 
 

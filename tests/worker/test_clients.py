@@ -398,3 +398,49 @@ def test_the_threads_of_a_map_can_share_an_agent_that_reopens_its_connections(ce
         with hx.Lab(pool="inline", store="memory://") as lab:
             dag = hx.Dag.of(hx.NodeSpec("ask", names["ask"], each="tickets"))
             assert lab.start(dag, inputs={"tickets": ["help"] * 40}).wait(90)["ask"] == ["hi"] * 40
+
+
+def exported(cells: Cells, *texts: str) -> str:
+    function = cells(*texts)["f"]
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(function))
+        run.wait(30)
+        return run.code()
+
+
+@pytest.mark.parametrize(
+    ("texts", "expression", "value"),
+    [
+        (["it = OpenAI()"], "it.max_retries", 2),
+        (
+            ["N = 5", "it = OpenAI(api_key=os.environ['OPENAI_API_KEY'], max_retries=N)"],
+            "it.max_retries",
+            5,
+        ),
+        (CHAIN, "it.last.model_name + llm.model_name", "smallsmall"),
+        (AGENT, "it.run_sync('weather').output", "wet"),
+        (GRAPH, "it.invoke({'text': 'hi'})", {"text": "hello"}),
+    ],
+)
+def test_exported_code_makes_its_clients(cells: Cells, tmp_path: Path, texts, expression, value) -> None:
+    code = exported(cells, *texts, f"def f(): return {expression}")
+    assert "It lacks" not in code, code
+    assert KEY not in code
+    (tmp_path / "own_models.py").write_text(code)
+    [function] = on_worker(importlib.import_module("own_models").f)
+    assert function() == value
+
+
+@pytest.mark.parametrize("text", ["it = OpenAI(api_key='opensesame')", "K = 'opensesame'\nit = OpenAI(api_key=K)"])
+def test_exported_code_runs_without_a_written_key_and_warns(cells: Cells, tmp_path: Path, text: str) -> None:
+    with pytest.warns(UserWarning, match="it: its key"):
+        code = exported(cells, text, "def f(): return it.max_retries")
+    assert "opensesame" not in code
+    (tmp_path / "own_models.py").write_text(code)
+    assert importlib.import_module("own_models").f() == 2
+
+
+@pytest.mark.parametrize(("later", "name"), [("llm = ChatOpenAI(model='big')", "llm"), ("MODEL = 'big'", "MODEL")])
+def test_exported_code_leaves_out_a_client_whose_names_mean_something_else_now(cells: Cells, later, name) -> None:
+    with pytest.warns(UserWarning, match="it: a model client"):
+        exported(cells, *CHAIN, later, f"def f(): return bool({name} and it)")

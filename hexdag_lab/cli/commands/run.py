@@ -6,25 +6,28 @@ import argparse
 import sys
 from datetime import datetime
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 from ...core.base.encoding import composed
-from ...core.base.errors import HexdagError, Refused
+from ...core.base.errors import HexdagError, Refused, UnboundParameter
 from ...core.base.safe_text import visible
+from ...core.base.secrets import HIDDEN
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.display.export import HOW_TO_RUN
 from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.studies.terms import parent_of
 from ...lab import Lab, Run
 from ...lab.file_check import checked_state
-from ...lab.inputs import read_inputs
+from ...lab.inputs import check_input_names, missing_inputs, read_inputs
 from ...lab.lab import connection_of
 from ...lab.results import listed
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ...worker.results import values
-from ..loading import load
+from ..loading import load_with_module
 from ..one_line import one_line
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
@@ -51,11 +54,13 @@ def _run(options: argparse.Namespace) -> int:
     from ...views.render import terminal
     from ..follow_study import follow_with_studies
 
-    dag = load(options.target, Dag, "dag")
+    dag, module = load_with_module(options.target, Dag, "dag")
     inputs = read_inputs(dag, dict(map(pair, options.input)))
+    inputs = _inputs_in_file(module, dag, inputs) | inputs
     console, id_ = screen(), None if options.run_id is None else dated(options.run_id)
     if id_ is not None and _has_ended(options, id_, dag, inputs, console):
         return 0
+    _check_inputs(dag, inputs)
     with Lab(
         pool=options.pool, store=options.store
     ) as lab:  # if a service leads the lab, the run continues after this process
@@ -74,6 +79,29 @@ def _run(options: argparse.Namespace) -> int:
         for name in sorted(results, key=run.dag.level):  # the score is at the end of a graph
             console.print(f"{name} = {one_line(results[name])}", soft_wrap=True)
     return 0
+
+
+def _inputs_in_file(module: ModuleType, dag: Dag, given: dict[str, Any]) -> dict[str, Any]:
+    """The values of a file's dict `inputs`, without those that an export has left out."""
+    written = getattr(module, "inputs", None)
+    if not isinstance(written, dict):
+        return {}
+    names = set(written)
+    if HOW_TO_RUN not in (module.__doc__ or ""):  # in a file of the user's, that dict must not override defaults
+        names &= {name for _node, name in missing_inputs(dag, given)}
+    return {name: written[name] for name in sorted(names) if not _is_left_out(written[name])}
+
+
+def _is_left_out(value: Any) -> bool:
+    return value is ... or (isinstance(value, str) and value == HIDDEN)
+
+
+def _check_inputs(dag: Dag, inputs: dict[str, Any]) -> None:
+    """Raise the error of `lab.start` for a missing input, with advice for a terminal."""
+    if missing := missing_inputs(dag, inputs):
+        check_input_names(dag, inputs)  # a misspelt name is the likelier cause
+        node, name = missing[0]
+        raise UnboundParameter(f"input {name!r} is missing: {node} needs it; pass --input {name}=VALUE")
 
 
 def dated(run_id: str) -> str:

@@ -255,8 +255,13 @@ def _diff(options: argparse.Namespace) -> None:
 
 
 def _code(options: argparse.Namespace) -> None:
+    from ...lab.run import export_code
+
     with watched(options.store) as lab:
-        print(lab.open_run(options.run).code(options.version), end="")
+        exported = export_code(lab.open_run(options.run), options.version)
+    print(exported.text, end="")
+    if exported.warning:
+        print(f"hexdag-lab: {exported.warning}", file=sys.stderr)
 
 
 def _replay(options: argparse.Namespace) -> None:

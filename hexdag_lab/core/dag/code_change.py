@@ -129,7 +129,7 @@ def _renewed(old: NodeSpec, new: NodeSpec, given: Any) -> NodeSpec:
         return new
     params = {**own_params(old), **new.params}
     if isinstance(given, Node):
-        return variant(new, old.name, params)
+        return variant(new, old.name, params).with_inputs_of(old)
     code = new.code if old.version is None else NOT_READ  # with a version, the digest covers that instead of the code
     if is_text(old):
         old = old.but(fn=new.fn, code=code, params=own_params(old))

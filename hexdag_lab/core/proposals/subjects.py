@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..base.wording import natural
+from ..base.wording import listed, natural
 from ..dag.changeset import Changeset
 from ..evidence.fix_summary import FixSummary
 from ..studies.terms import StudyExtension, StudyTerms
 from .steer import End, Move, Steer
 from .tool_call import ProposedCall
 
+MAX_NAMED = 4  #: nodes in a title
 MANY_NODES = 10  #: with this many nodes or more, a title gives their number
 _STEERING_KINDS = {Move: "move", End: "cancel", StudyTerms: "study", StudyExtension: "study"}
 
@@ -109,7 +110,8 @@ def kind_of(changeset: Changeset) -> str:
 
 def _span(names: Sequence[str]) -> str:
     ordered = sorted(names, key=natural)
-    if len(ordered) <= 2:
-        return " and ".join(ordered)
+    stems = {name.rstrip("0123456789_") for name in ordered}
+    if len(ordered) <= 2 or len(stems) > 1:  # only a numbered series reads as a range
+        return listed(ordered, most=MAX_NAMED)
     span = f"{ordered[0]} … {ordered[-1]}"
     return span if len(ordered) < MANY_NODES else f"{len(ordered):,} nodes ({span})"

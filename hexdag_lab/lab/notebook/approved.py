@@ -118,10 +118,12 @@ class BorrowedCode(NamedTuple):
     Attributes:
         renewed: The nodes whose function the notebook has, now with its current helpers.
         behind: The other nodes that use something edited, with the reason for each.
+        reloadable: Of these, the nodes that a reload would update, with the code that their function has now.
     """
 
     renewed: dict[str, NodeSpec]
     behind: dict[str, str]
+    reloadable: dict[str, Code]
 
 
 def borrowed(
@@ -136,7 +138,7 @@ def borrowed(
 
     edited = cache(partial(edited_since, namespace=namespace))
     current = cache(partial(reached_now, namespace=namespace))
-    found = BorrowedCode({}, {})
+    found = BorrowedCode({}, {}, {})
     for name, spec in state.dag.nodes.items():
         code = spec.code
         if name not in cells and is_text(spec) and spec.source and edited_for(spec, namespace):
@@ -160,6 +162,8 @@ def borrowed(
             what = ", ".join(names if same_function else [code.name])
             fix = "define it in a cell, or rewrite it" if fn is None else f"run.reload({code.name}) updates it"
             found.behind[name] = f"{what} changed since it was added; {fix}"
+            if fn is not None:
+                found.reloadable[name] = now
     return found
 
 

@@ -21,9 +21,10 @@ from ...core.base.errors import HexdagError, Refused
 from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
+from ...core.dag.code.identity.function_code import Code
 from ...core.dag.code.source.pieces import dead_defaults
 from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import removal, same_node
+from ...core.dag.code_change import reloaded, removal, same_node
 from ...core.dag.dag import Dag
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
@@ -108,6 +109,7 @@ class GraphSync(NamedTuple):
         proposed: The nodes that were proposed as text, and that the notebook lacks.
         overridden: A sentence for each default that a cell has just edited, and that `params=` overrides.
         asked: The open proposal that `problem` speaks of, if any.
+        reloadable: The nodes that others have made of a function that was edited since, with its new code.
     """
 
     problem: str = ""
@@ -121,6 +123,7 @@ class GraphSync(NamedTuple):
     proposed: tuple[str, ...] = ()
     overridden: tuple[str, ...] = ()
     asked: str = ""
+    reloadable: Mapping[str, Code] = {}
 
     def behind_in(self, state: RunState) -> Mapping[str, str]:
         """Return `behind` for a later state, in which the proposal may be decided."""
@@ -293,7 +296,8 @@ class LiveGraph(FollowingRun):
         state = self.feed.state
         if not state.discussion.goal:
             return set()
-        return {one.spec.name for one in self._connection.catalog.operations if one.spec.name not in state.dag}
+        names = (one.spec.name for one in self._connection.catalog.operations)
+        return {name for name in names if name not in state.dag or divergence_of(state, name).given is None}
 
     @property
     def _given(self) -> set[str]:
@@ -368,6 +372,16 @@ class LiveGraph(FollowingRun):
         change = rerun_stale(self.feed.state)
         return submit(self._connection, self.run_id, change, by=None, reason="their results are stale")
 
+    def reload(self, function: str) -> ProposalHandle:
+        """Propose to run the nodes that were made of one of the notebook's functions again, with its new code."""
+        if function not in self.shell.user_ns:
+            raise ValueError(f"the notebook no longer defines {function}; run its cell again")
+        change = reloaded(self.feed.state.dag, self.shell.user_ns[function], rerun=True)
+        shipped = self._connection.shipping.changeset(change)
+        proposal = submit(self._connection, self.run_id, shipped, by=None, reason=f"new code of {function}")
+        self.update()
+        return proposal
+
     # -- updating
 
     def update(self) -> None:
@@ -402,7 +416,7 @@ class LiveGraph(FollowingRun):
         others = borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
         found = graph_update(
             state,
-            [one.spec for one in self.defined.values()],
+            [_wired_as_in(state.dag, one) for one in self.defined.values()],
             inputs=state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns),
             merged=partial(merged, shipping=self._connection.shipping),
             renewed=others.renewed,
@@ -448,6 +462,7 @@ class LiveGraph(FollowingRun):
             proposed,
             overridden,
             asked,
+            others.reloadable,
         )
 
     def _planned(self, found: GraphUpdate) -> Refresh:
@@ -536,6 +551,13 @@ class LiveGraph(FollowingRun):
             and (f"def {spec.code.name}(" not in saved if saved else name not in self._earlier)
         )
         return former, proposed
+
+
+def _wired_as_in(dag: Dag, cell: Defined) -> NodeSpec:
+    """Return a cell's node with the `inputs` that a proposal has given it, since a decorator cannot state them."""
+    if cell.by_hand or cell.spec.name not in dag:
+        return cell.spec
+    return cell.spec.with_inputs_of(dag.nodes[cell.spec.name])
 
 
 def _not_in_graph(name: str, sync: GraphSync) -> Refused:

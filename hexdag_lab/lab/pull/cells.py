@@ -214,4 +214,6 @@ def changed_cells(
 
 
 def _node_names(cell: SourceCell) -> set[str]:
-    return {function.name for function in cell.decorated}
+    calls = [*cell.calls.get("NodeSpec", ()), *cell.calls.get("as_node", ())]
+    named = {str(name.value) for call in calls for name in call.args[:1] if isinstance(name, ast.Constant)}
+    return named | {function.name for function in cell.decorated}

@@ -21,7 +21,7 @@ from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, pa
 from ...core.machine.history import revisions_of
 from ...core.machine.state import RunState, Version
 
-PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")
+PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost", "inputs")
 OPTIONS = (*PLAIN_OPTIONS, *CALLBACKS, *MODELS, "outputs")
 _NO_CODE = NodeCode(Piece("", "", "constant", "", b"", lacks="its source"), ())
 
@@ -139,7 +139,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             module=source.module if source else spec.code.module,
             code=_code(spec, source, earlier),
             settings=_settings(spec, source, version.dag),
-            deps=frozenset(wire.up for wire in version.dag.wires(name) if wire.param != wire.up),
+            deps=frozenset(wire.up for wire in version.dag.wires(name) if spec.input_for(wire.param or "") != wire.up),
             in_file=in_file and not is_forked,
             own_code=(in_file or is_reload) and not is_text(spec),
         )
@@ -162,6 +162,8 @@ def option_value(name: str, value: Any) -> SettingValue | None:
         value = [value] if isinstance(value, str) else sorted(value)
     elif name in ("cost", "backoff", "timeout") and value is not None and not isinstance(value, str):
         value = int(value) if float(value).is_integer() else float(value)
+    elif name == "inputs":
+        value = dict(sorted(dict(value).items()))
     elif name == "outputs":
         value = tuple(value)
     elif name == "version" and value is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from fractions import Fraction
 from typing import Any
 
@@ -10,9 +10,12 @@ from ...core.base.field_types import full_repr
 from ...core.base.wording import counted, dollars, duration, first_few, first_lines, listed, natural, shortened, span
 from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.secrets import masked
+from ...core.dag.code.source.pieces import default_values
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
+from ...core.dag.node import NodeSpec
 from ...core.dag.regions import changed_regions, files_of, regions_in
 from ...core.machine.budget.limits import counts_dollars
 from ...core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
@@ -71,7 +74,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "reason": wording.clean(reason_of(state, proposal), LONGEST_REASON),
         "deadline": deadline,
         "settles": settles,
-        "changes": changes(proposal.changeset, state.dag),
+        "changes": changes(proposal.changeset, state.dag, compare=bool(state.discussion.turns)),
         "objective": {"text": note.text, "warns": note.warns} if note else None,
         "effect": "; ".join(filter(None, [_effect(proposal), refused_calls(state, proposal)])),
         "estimate": _estimate(state, proposal) if estimated else "",
@@ -127,7 +130,10 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
         notes.append(f"to be applied {_FROM.get(proposal.apply_from, proposal.apply_from.replace(':', ' '))}")
     if revalidated := _revalidated(state, proposal):
         notes.append(revalidated)
-    if proposal.in_reply_to:
+    if proposal.in_reply_to and any(turn.agent == proposal.by for turn in state.discussion.turns):
+        number = revision_number(state, proposal)  # as the discussion calls them
+        notes.append(f"revision {number}, replaces revision {number - 1}")
+    elif proposal.in_reply_to:
         notes.append(f"replaces {wording.clean(proposal.in_reply_to, 80)}")
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
@@ -138,6 +144,15 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     notes += map(_request, requests_in(state, proposal, viewer))
     notes += revision_notes(state, proposal, viewer)
     return tuple(notes)
+
+
+def revision_number(state: RunState, proposal: Proposal) -> int:
+    """1 for a proposal that replaces none, 2 for the one that replaces it, and so on."""
+    number = 1
+    while proposal.in_reply_to in state.proposals:
+        proposal = state.proposals[proposal.in_reply_to]
+        number += 1
+    return number
 
 
 def review_so_far(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
@@ -299,8 +314,10 @@ def waits_for_person(state: RunState, proposal: Proposal) -> bool:
     return not proposal.terminal and bool(people & set(proposal.tally(state.policy_for(proposal), state.at).needs))
 
 
-def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[str, ...]:
-    """A change line by line: "+ fit_10 (C=2.83, gamma=0.022) after board, split". `dag` is the graph it changes."""
+def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES, *, compare: bool = False) -> tuple[str, ...]:
+    """A change line by line: "+ fit_10 (C=2.83, gamma=0.022) after board, split". `dag` is the graph it changes.
+
+    With `compare`, a changed node has only what differs: "~ write (words 500 → 100)"."""
     lines = []
     upstreams: dict[str, list[str]] = {}
     for (up, down), edge in changeset.edges.items():
@@ -316,6 +333,8 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
             params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
             sources = dict(spec.inputs) if spec else {}
             params = ", ".join(filter(None, [*(f"{key} from {up}" for key, up in sources.items()), params]))
+            if compare and spec and name in dag and dag.nodes[name].digest == changeset.nodes[name].old:
+                params = ", ".join(_differences(dag.nodes[name], spec))
             after = ", ".join(sorted(set(upstreams.get(name, ())) - set(sources.values())))
             line = f"{sign} {name}"
             line += f" ({params})" if params and sign != "-" else ""
@@ -331,6 +350,19 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
     return tuple(
         wording.clean(line, 200) if line.startswith("…") else line[:2] + wording.clean(line[2:], 200) for line in lines
     )
+
+
+def _differences(old: NodeSpec, new: NodeSpec) -> Iterator[str]:
+    """The parameters that get another source or another value."""
+    yield from (f"{key} from {up}" for key, up in new.inputs.items() if old.inputs.get(key) != up)
+    for key in {**own_params(old), **own_params(new)}:
+        if key not in old.data or key not in new.data or old.data[key] != new.data[key]:
+            yield f"{key} {_value_of(old, key)} → {_value_of(new, key)}"
+
+
+def _value_of(spec: NodeSpec, param: str) -> str:
+    values = {**default_values(spec), **own_params(spec)}
+    return _short(masked(param, values[param])) if param in values else "not set"
 
 
 def _short(value: Any) -> str:

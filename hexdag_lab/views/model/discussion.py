@@ -64,7 +64,7 @@ class Thread:
         }
 
     def _posts_of_proposal(self, state: RunState, proposal: Proposal) -> Iterator[PostData]:
-        number = _number_of(state, proposal)
+        number = card_model.revision_number(state, proposal)
         did = "proposed" if number == 1 else f"proposed revision {number}"
         yield _post(state, proposal.id, proposal.at, proposal.by, did, proposal.reason)
         for ballot in proposal.seen_by(self._viewer, state.policy_for(proposal)):
@@ -107,14 +107,6 @@ def _posts_of_turn(state: RunState, turn: AgentTurn) -> Iterator[PostData]:
         yield _post(state, f"end {turn.id}", turn.ended_at, turn.agent, *endings[turn.state])
 
 
-def _number_of(state: RunState, proposal: Proposal) -> int:
-    number = 1
-    while proposal.in_reply_to:
-        proposal = state.proposals[proposal.in_reply_to]
-        number += 1
-    return number
-
-
 def _graph_after(proposal: Proposal, base: Dag) -> Dag | None:
     change = (proposal.sent or proposal.first or proposal.changeset).rebase(base)
     return change.target if isinstance(change, Changeset) else None
@@ -129,14 +121,14 @@ def _revision(state: RunState, proposal: Proposal) -> RevisionData | None:
     earlier = state.proposals.get(proposal.in_reply_to)
     if earlier is not None and (revised := _graph_after(earlier, old)) is not None:
         old = revised
-        since = f"revision {_number_of(state, earlier)}"
+        since = f"revision {card_model.revision_number(state, earlier)}"
     change = Changeset.between(old, new)
     again = sorted(name for name in proposal.changeset.results if name not in change.nodes)
 
     marks: dict[str, NodeMark] = dict.fromkeys([*change.changed, *again], "changed")
     marks.update(dict.fromkeys(change.added, "added"))
     marks.update(dict.fromkeys(change.removed, "removed"))
-    lines = [*card_model.changes(change, old), *(f"~ {name} runs again" for name in again)]
+    lines = [*card_model.changes(change, old, compare=True), *(f"~ {name} runs again" for name in again)]
     return {"proposal": proposal.id, "since": since, "changes": lines, "sketch": _sketch(old, new, marks)}
 
 

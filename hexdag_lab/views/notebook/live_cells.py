@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 
 from IPython.display import display
 
@@ -15,6 +16,7 @@ from ...core.machine.model_calls.estimates import one_pass
 from ...core.runs.model_calls import dollars
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph, edit_status
+from ...lab.proposal import ProposalHandle
 from ...lab.results import listed
 from ...runtime.publish.run_view import RunView
 from .node_displays import NodeDisplays
@@ -29,6 +31,7 @@ class LiveCells:
         self._displays: NodeDisplays = NodeDisplays(graph)
         if isinstance(graph.screen, LiveCells):
             self._displays.take_over(graph.screen._displays)
+        self._offered: set[tuple[str, bytes]] = set()  # reloads, by node and new code
         graph.on_sync, graph.on_cell, graph.on_stop = self._synced, self._displays.cell_ended, self._displays.stop
 
     def _synced(self) -> None:
@@ -47,9 +50,26 @@ class LiveCells:
         if new or fresh:
             print(safe("\n".join([*new, *fresh])))
         if fresh and in_kernel():
-            self._offer(view)
+            self._offer(view, view.outdated, self._graph.run_stale, "Run again")
+        self._offer_reloads(view)
         self._told = {*remarks, *marks}
         self._displays.synced()
+
+    def _offer_reloads(self, view: RunView) -> None:
+        """Say once for each edit of a function that the nodes which others have made of it keep the old code."""
+        reloadable = self._graph.sync.reloadable
+        by_function: dict[str, list[str]] = {}
+        for name, code in sorted(reloadable.items()):
+            if name in view.dag and (name, code.digest) not in self._offered:
+                by_function.setdefault(code.name, []).append(name)
+        self._offered = {(name, code.digest) for name, code in reloadable.items()}
+        for function, names in by_function.items():
+            fix = f"run.reload({function}, rerun=True) runs the new code"
+            print(safe(f"the run still has the old {function} in {listed(names)}; {fix}"))
+            if in_kernel():
+                self._offer(
+                    view, {*names, *view.dag.below(*names)}, partial(self._graph.reload, function), "Reload and run"
+                )
 
     def _show_vote(self, proposal: str) -> None:
         """Say that an edit waits for a vote, and later how it was decided. A printed line could not be replaced."""
@@ -100,7 +120,7 @@ class LiveCells:
         """Return a line for each cause of outdated results, with its nodes. It waits until their cells have run."""
         by_cause, marks = dict[str, list[str]](), {}
         for name, why in sorted(view.stale.items()):
-            if name in self._graph.defined:
+            if name in self._graph.defined or view.state.discussion.goal:  # a planned node has no cell
                 by_cause.setdefault(why, []).append(name)
         for why, names in by_cause.items():
             old = sorted({*names, *view.dag.below(*names)}, key=lambda name: (view.dag.level(name), name))
@@ -108,16 +128,16 @@ class LiveCells:
             marks[f"outdated: {listed(old)} ({why}); run.run_stale() runs {them} again"] = old
         return marks
 
-    def _offer(self, view: RunView) -> None:
+    def _offer(self, view: RunView, nodes: Iterable[str], propose: Callable[[], ProposalHandle], label: str) -> None:
         """Show a button that runs the outdated nodes again."""
         from .propose_buttons import AskWidget
 
-        old = sorted(view.outdated)
+        old = sorted(nodes)
         what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
         if cost := one_pass(view.state.nodes, old).cost:
             what += f", whose calls have cost {dollars(cost)}"
         kept = "the results stay as they are, marked as outdated"
-        display(AskWidget(what, self._graph.run_stale, "Run again", "Keep results", kept))
+        display(AskWidget(what, propose, label, "Keep results", kept))
 
 
 def _as_cell(spec: NodeSpec) -> str:

@@ -27,6 +27,8 @@ COLOURS: dict[NodeState, str] = {
     NodeState.BLOCKED: "#8c510a",
 }
 FRAMES = {ADDED: "#009E73", CHANGED: "#E69F00", PROPOSED: "#CC79A7", REMOVED: "#D55E00", EDITED: "#CC79A7"}
+#: these keep their own frame in a new node, since a green one would hide a failure
+URGENT = (NodeState.RUNNING, NodeState.SUSPENDED, NodeState.FAILED, NodeState.BLOCKED)
 SIGNS = {ADDED: "+", CHANGED: "~", PROPOSED: "?", REMOVED: "−", EDITED: "~"}
 PLAIN = "#56B4E9"  #: a node without a state
 COLUMN, ROW, WIDTH, HEIGHT, MARGIN = 190, 40, 150, 28, 20
@@ -107,8 +109,11 @@ def curve(up: tuple[int, int], down: tuple[int, int], style: str) -> str:
 
 def _node(name: str, state: NodeState | None, mark: int, column: int, row: int) -> str:
     colour = COLOURS[state] if state is not None else PLAIN
+    frame = FRAMES.get(mark, colour)
+    if mark in (ADDED, CHANGED) and state in URGENT:
+        frame = colour
     return box(
-        name, (column, row), colour, FRAMES.get(mark, colour), MARKS[state] if state is not None else "·",
+        name, (column, row), colour, frame, MARKS[state] if state is not None else "·",
         SIGNS.get(mark, ""), state.value if state is not None else "node",
         thick=bool(mark), dashed=mark in (PROPOSED, REMOVED, EDITED),
     )  # fmt: skip

@@ -69,6 +69,18 @@ def test_a_voter_reads_the_wiring_and_an_unknown_cost_and_its_request_stays_untr
     assert '"name": "new1", "inputs": {"query": "topic"}' in planner[1].prompt
 
 
+def test_a_request_that_an_applied_revision_has_met_is_not_asked_again(lab, join):
+    planner = join("planner", answer(SEARCH), answer(SEARCH | {"params": {"limit": 1}}), answer(), plans=True)
+    ballots = ({"reason": "One page only", "decision": word} for word in ("request_changes", "approve"))
+    join("treasurer", *ballots, votes=True, trust=1)
+    run = lab.start(goal="Find pages", inputs=INPUTS, policy=hx.Majority())
+    run.wait(30)
+    run.tell("planner", "Why?").wait(30)
+    assert "What voters ask" not in planner[2].prompt
+    assert "replaced by your next revision" in planner[2].prompt
+    assert not any(": rejected" in asked.prompt for asked in planner)
+
+
 def test_a_model_that_runs_a_node_sees_the_goal_too(lab, join):
     asked = join("writer", "done", goal="Be brief")
     lab.start(hx.Dag.of(hx.NodeSpec("notes", own_notes, agent="writer")), goal="Know it all").wait(30)

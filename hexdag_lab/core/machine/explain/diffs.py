@@ -11,7 +11,7 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...dag.cells import CELLS, Prompts, has_regions
 from ...dag.changeset import Changeset
-from ...dag.code.display.export import module_text
+from ...dag.code.display.export import ExportedModule, module_text
 from ...dag.code.display.hidden import NOTHING_HIDDEN, Hidden
 from ...dag.code.display.text_diff import Differ, FunctionText, TextDiff
 from ...dag.code.secrets import masked
@@ -272,7 +272,7 @@ def _is_owners(state: RunState, name: str, value: Any) -> bool:
 # -- A version of a run as a Python module.
 
 
-def version_code(state: RunState, number: int, *, earlier: FunctionText | None = None) -> str:
+def version_code(state: RunState, number: int, *, earlier: FunctionText | None = None) -> ExportedModule:
     """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that."""
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes

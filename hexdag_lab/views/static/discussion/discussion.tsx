@@ -9,6 +9,7 @@ import { isDecided } from "../review/deciding.tsx";
 import { Changes } from "../review/facts.tsx";
 import { Markdown } from "../text/markdown.tsx";
 import { ago } from "../workbench/format.js";
+import { useClock } from "../workbench/parts.js";
 import { Sketch } from "./sketch.tsx";
 
 type Props = {
@@ -70,6 +71,12 @@ function Thread({ of, outcomes, acts }: { of: DiscussionData; outcomes: CardData
   );
 }
 
+/** It has its own clock, so that a tick does not draw the whole post again. */
+function Age({ at }: { at: number }) {
+  useClock(true);
+  return <span class="dim">· {ago(at)}</span>;
+}
+
 function Post({ of, isLatest, children }: { of: PostData; isLatest: boolean; children: ComponentChildren }) {
   const { revision } = of;
   return (
@@ -78,7 +85,7 @@ function Post({ of, isLatest, children }: { of: PostData; isLatest: boolean; chi
         {[...of.by][0]}
       </i>
       <p class="post-head">
-        <b>{of.by}</b> <span class={of.tone}>{of.did}</span> <span class="dim">· {ago(of.at)}</span>
+        <b>{of.by}</b> <span class={of.tone}>{of.did}</span> <Age at={of.at} />
       </p>
       {(of.text || revision || children) && (
         <div class="post-body">

@@ -100,7 +100,7 @@ function paintNode(c, scene, item, colours, small, chosen) {
     return;
   }
   const dashed = Boolean(mark?.dash.length);
-  box(c, item, colours, state.calm && !dashed ? "" : dashed ? mark.colour : state.colour, mark ? mark.colour : state.colour, mark ? 1.5 : 1, mark ? mark.dash : []);
+  box(c, item, colours, state.calm && !dashed ? "" : dashed ? mark.colour : state.colour, mark && (dashed || state.calm) ? mark.colour : state.colour, mark ? 1.5 : 1, mark ? mark.dash : []);
   if (chosen) frame(c, item, colours);
   c.save();
   c.translate(item.x + 13, item.y + 14);

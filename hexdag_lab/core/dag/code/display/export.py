@@ -19,7 +19,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import count
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from ....base.safe_text import safe_line
 from ....base.typed import Typed
@@ -32,8 +32,10 @@ from ..source.definitions import Definition, NodeSource, file_text, import_of, n
 from ..source.literals import Literals, bracketed, node_call, quoted
 from ..source.text_nodes import own_data
 from ..syntax import bindings, body_of, compiled, packages_in, parsed
+from .exported_clients import is_client, runnable_client
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
+HOW_TO_RUN = "Import `dag` from this file, and run it"  #: in the exported files of all releases
 _FUTURE = re.compile(r"^from __future__ import .*\n?", re.MULTILINE)
 _LAZY_ANNOTATIONS = "from __future__ import annotations"  # so that a name in an annotation need not be defined
 _UNPACK = '''\
@@ -50,6 +52,13 @@ def _unpack(modules):
     return folder'''
 
 
+class ExportedModule(NamedTuple):
+    """The text of a module, and a warning if its model clients need an edit before it runs."""
+
+    text: str
+    warning: str = ""
+
+
 def module_text(
     dag: Dag,
     *,
@@ -58,7 +67,7 @@ def module_text(
     lacks: Iterable[str],
     files: Iterable[str],
     earlier: FunctionText | None,
-) -> str:
+) -> ExportedModule:
     """Return a module that defines `dag`.
 
     Args:
@@ -75,6 +84,7 @@ def module_text(
     project = _Project(_top_module(list(sources.values())))
 
     calls = project.add_nodes(entries, sources)
+    clients_lack = project.write_clients()
     statements = [_dag_statement(dag, entries, calls, project)]
     if inputs:
         items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
@@ -82,12 +92,15 @@ def module_text(
 
     docstring = _docstring(
         title,
-        lacks=[*project.lacks, *_not_stored(sources), *lacks],
+        lacks=[*project.lacks, *clients_lack, *_not_stored(sources), *lacks],
         packages=project.packages(),
         files=sorted(set(files)),
         has_inputs=bool(inputs),
     )
-    return "\n\n\n".join([f"{docstring}\n\n{_LAZY_ANNOTATIONS}", *project.blocks(), *statements]) + "\n"
+    text = "\n\n\n".join([f"{docstring}\n\n{_LAZY_ANNOTATIONS}", *project.blocks(), *statements]) + "\n"
+    if not clients_lack:
+        return ExportedModule(text)
+    return ExportedModule(text, f"this code is incomplete ({'; '.join(clients_lack)}); fill that in before you run it")
 
 
 def _not_stored(sources: Mapping[str, NodeSource]) -> Iterator[str]:
@@ -151,7 +164,7 @@ def _docstring(
     lines = [
         title,
         "",
-        f"Import `dag` from this file, and run it: {start}.wait()",
+        f"{HOW_TO_RUN}: {start}.wait()",
         f"It needs the packages {', '.join(packages)}.",
     ]
     if files:
@@ -181,6 +194,17 @@ class _Project:
             source = sources[entry.spec.name]
             calls.append(self._node_call(entry, source, module_of[source]))
         return calls
+
+    def write_clients(self) -> list[str]:
+        """Replace each model client by the statements that make it. Returns what they still lack."""
+        lacks: list[str] = []
+        for parts_by_text in self._modules.values():
+            parts = list(parts_by_text.values())
+            for client in filter(is_client, parts):
+                written = runnable_client(client, parts)
+                parts_by_text[client.text] = written
+                lacks += _obstacles(written)
+        return lacks
 
     def _add_source(self, source: NodeSource) -> str:
         """Add the definitions of a node, and return the name of the module that has its function.
@@ -223,7 +247,8 @@ class _Project:
         parts_by_text.setdefault(part.text, part)
         for name, text in _texts_by_name(part).items():
             self._bound[part.module, name] = text  # for `_clashes` to compare later definitions with
-        self.lacks += _obstacles(part)
+        if not is_client(part):
+            self.lacks += _obstacles(part)
 
     def import_package(self, name: str, text: str) -> None:
         self._define(Definition(self._top, name, "import", text))

@@ -14,6 +14,7 @@ import ast
 import operator
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from copy import copy
 from functools import lru_cache, partial
 from typing import Any, Literal, NamedTuple
@@ -448,6 +449,16 @@ def same_call(stored: NodeSpec, live: NodeSpec) -> bool:
     """Return whether two nodes have the same function and the same values, be they parameters or defaults."""
     old, new = _code(stored), _code(live)
     return old is not None and new is not None and _same_call(stored, old, live, new)
+
+
+def default_values(spec: NodeSpec) -> dict[str, Any]:
+    """Return the defaults of a node's function that are literals, without loading its code."""
+    code = _code(spec)
+    values = {}
+    for name, default in defaults_of(code.function.text if code else "").items():
+        with suppress(ValueError, TypeError):
+            values[name] = ast.literal_eval(default)
+    return values
 
 
 def edited_defaults(stored: NodeSpec, live: NodeSpec) -> list[str]:
