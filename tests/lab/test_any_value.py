@@ -342,6 +342,8 @@ def messages(lab, run, proposal):
         ms.Called(now, "other", CALL),
         ms.Reviewed(now, proposal, "other", "approve", "why"),
         ms.ChargeExperimenter(now, "other", 1.0),
+        ms.Tell(now, "dana", "other", "why?"),
+        ms.Replied(now, "other", 1, "because"),
         ms.StopNode(now, "dana", "nobody"),
         ms.AllowSpending(now, "dana", ("nobody",)),
         ms.ExpectSpending(now, "dana", FrozenDict({"nobody": Fraction(1)})),

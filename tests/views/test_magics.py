@@ -188,9 +188,11 @@ PLANNED = """
 def ask(text): return text
 def plan(turn, context):
     return context.change().add_node(hx.NodeSpec(NAME, research, inputs={'firms': 'makers'}))
-lab = hx.Lab(pool='inline', store='memory://', catalog=hx.Catalog(research), policy='autopilot')
+lab = hx.Lab(pool='inline', store='memory://', catalog=hx.Catalog(research))
 lab.add_agent(hx.Agent('planner', plans=True, reply=plan))
 run = lab.live('r', goal='Find it', inputs={'makers': ['a']})
+run.feed.wait(lambda state: state.proposals, 30)
+next(iter(run.proposals.values())).vote(lab.owner, 'approve')
 run.wait(30)
 """
 
@@ -227,6 +229,15 @@ def test_a_cell_keeps_the_inputs_that_a_planner_has_given_its_node(notebook: Not
     assert run.wait(30)["own"] == ["a"]
     notebook.run(cell.format(2))
     assert run.wait(30)["own"] == ["a", "a"]
+
+
+def test_a_pulled_spec_keeps_its_inputs_when_its_function_is_edited(notebook: Notebook) -> None:
+    run = planned(notebook, "research_1")
+    notebook.run("research_1 = hx.NodeSpec('research_1', research, inputs={'firms': 'makers'})")
+    notebook.run(RESEARCH.format(2))
+    assert run.wait(30) == {"research_1": ["aa"]}
+    notebook.run(f"%%propose\n{RESEARCH.format(3)}\nchange.replace_node('research_1', research, finished='rerun')")
+    assert notebook.names["change"].target.nodes["research_1"].inputs == {"firms": "makers"}
 
 
 # -- %%propose

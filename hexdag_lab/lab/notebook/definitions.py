@@ -197,7 +197,7 @@ class Definitions:
                 return Defined(spec.but(fn=fn), (node, fn))
             inherited = self._decorated.get(spec.fn, {})
             own = {key: value for key, value in spec.params.items() if key not in inherited or inherited[key] != value}
-            return Defined(variant(as_defined(now), spec.name, own).after(spec.deps), (node, fn))
+            return Defined(variant(as_defined(now), spec.name, own).with_inputs_of(spec).after(spec.deps), (node, fn))
         except DagError as error:
             return Defined(spec, (node, fn), problem=str(error))
 

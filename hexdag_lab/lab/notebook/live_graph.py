@@ -555,7 +555,8 @@ class LiveGraph(FollowingRun):
 
 def _wired_as_in(dag: Dag, cell: Defined) -> NodeSpec:
     """Return a cell's node with the `inputs` that a proposal has given it, since a decorator cannot state them."""
-    if cell.by_hand or cell.spec.name not in dag:
+    is_spec = any(isinstance(part, NodeSpec) for part in cell.origin)
+    if is_spec or cell.spec.name not in dag:
         return cell.spec
     return cell.spec.with_inputs_of(dag.nodes[cell.spec.name])
 
