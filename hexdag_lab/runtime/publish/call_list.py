@@ -114,7 +114,8 @@ class ModelCall:
         """Return a copy that keeps only the answer in memory, and the texts; None if `why_no_text` has a reason.
 
         :meta private:"""
-        light = ModelCall(self._entry, lambda batch: None, lambda entry: "")
+        no_texts = CallTexts("", "")  # the reader would keep its batches and the run's state in memory
+        light = ModelCall(self._entry, lambda where: no_texts, lambda entry: "")
         light._text = self._text._replace(stored=None)
         return light, self._text.stored
 

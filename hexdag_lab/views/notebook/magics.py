@@ -160,7 +160,7 @@ class Magics:
             rows, live = lab.runs(), {follower.run_id for follower in followers}
             going = [row.id for row in rows if row.status in GOING_ON and row.led]
             going = going or [row.id for row in rows if row.id in live]  # a live run rests between edits
-            going = going or connection_of(lab).held.unfinished()  # a change wakes a run that has ended
+            going = going or list(connection_of(lab).held.unfinished())  # a change wakes a run that has ended
             if not going:
                 raise UsageError("no run is active; lab.live() or lab.start(dag) starts one")
             run = going[-1]
