@@ -1,6 +1,6 @@
 """`SqliteStore`, the default, keeps everything in one SQLite file that several processes of a host can share.
 
-`sqlite_file` reads and writes the file. All calls but the quickest commits go through one thread. Watchers are
+`sqlite_file` reads and writes the file. One thread owns it, and all calls here go through that thread. Watchers are
 woken by commits of this process; one poll of `PRAGMA data_version` for all of them finds those of other processes.
 """
 
@@ -10,14 +10,11 @@ import asyncio
 import os
 import sqlite3
 import sys
-import threading
-import time
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar, TypeVarTuple
+from typing import TypeVar, TypeVarTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...ports import CommitRefused, Durability, Lease, Limits, Row, StoreFull, Value
@@ -28,8 +25,6 @@ T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 BUSY_POLL, IDLE_POLL = 0.01, 0.04  # seconds between two checks for commits of other processes
-QUICK = 0.003  #: seconds of a commit for which the event loop may stand still
-QUICK_ROWS, QUICK_BYTES = 2, 8192  #: of such a commit: one event, and its link in the hash chain
 
 ADVICE = (
     ("SQLITE_NOTADB", "the file is not a database; give another path, or move the file away"),
@@ -60,10 +55,7 @@ class SqliteStore:
         self._thread: ThreadPoolExecutor | None = None
         self._wakeups = Wakeups()
         self._polls: dict[asyncio.AbstractEventLoop, asyncio.Task[None]] = {}
-        self._file = SqliteFile(self.path)
-        self._using = threading.Lock()  # held while the file is used
-        self._calls = set[Future[Any]]()  # those that the thread has not finished
-        self._is_disk_quick = False
+        self._file = SqliteFile(self.path)  # only used in the thread
 
     def __repr__(self) -> str:
         return f"SqliteStore({str(self.path)!r})"
@@ -92,7 +84,7 @@ class SqliteStore:
         thread, self._thread = self._thread, None
         if thread is None:
             return None
-        done = thread.submit(self._in_thread, self._file.disconnect)
+        done = thread.submit(self._file.disconnect)
         thread.shutdown(wait=False)
         return done
 
@@ -101,17 +93,9 @@ class SqliteStore:
         if self._thread is None:
             raise self._file.closed()
         try:
-            future = self._thread.submit(lambda: self._in_thread(call, *args))
-            self._calls.add(future)
-            future.add_done_callback(self._calls.discard)
-            return await asyncio.wrap_future(future)
+            return await asyncio.get_running_loop().run_in_executor(self._thread, call, *args)
         except sqlite3.Error as error:
             raise self._unavailable(error) from error
-
-    def _in_thread(self, call: Callable[[*Ts], T], *args: *Ts) -> T:
-        with self._using:
-            self._file.set_patience(BUSY_TIMEOUT)
-            return call(*args)
 
     def _unavailable(self, error: sqlite3.Error) -> StoreUnavailable:
         name = getattr(error, "sqlite_errorname", "")
@@ -138,30 +122,7 @@ class SqliteStore:
     ) -> int | CommitRefused:
         """Commit everything in one transaction, or nothing and return the reason."""
         check_sizes(self.limits, guards, puts, append)
-        commit = partial(self._commit, guards, puts, append, fence)
-        if not _is_small(puts, append) or (done := self._commit_here(commit)) is None:
-            return await self._run(commit)
-        await asyncio.sleep(0)  # a caller that always has more to commit must not starve its loop
-        return done
-
-    def _commit_here(self, commit: Callable[[], int | CommitRefused]) -> int | CommitRefused | None:
-        """Commit on the caller's thread; None if that could take long.
-
-        A tool waits for two commits, and the way to the thread and back takes as long as each of them."""
-        is_idle = self._thread is not None and not self._calls
-        if not is_idle or not self._is_disk_quick or self._file.is_checkpoint_near:
-            return None
-        if not self._using.acquire(blocking=False):
-            return None
-        try:
-            self._file.set_patience(0)
-            return commit()
-        except sqlite3.Error as error:
-            if getattr(error, "sqlite_errorname", "").startswith("SQLITE_BUSY"):
-                return None
-            raise self._unavailable(error) from error
-        finally:
-            self._using.release()
+        return await self._run(self._commit, guards, puts, append, fence)
 
     def _commit(
         self,
@@ -170,10 +131,8 @@ class SqliteStore:
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        began = time.monotonic()
         done = self._file.commit(guards, puts, append, fence)
         if not isinstance(done, CommitRefused):
-            self._is_disk_quick = time.monotonic() - began < QUICK
             self._wakeups.wake(append)
         return done
 
@@ -238,10 +197,3 @@ class SqliteStore:
     async def holder(self, name: str) -> str | None:
         """The owner of the lease; None if nobody holds it, or its process has ended."""
         return await self._run(self._file.holder, name)
-
-
-def _is_small(puts: Mapping[str, bytes | None], append: Mapping[str, Sequence[bytes]]) -> bool:
-    if not 0 < sum(map(len, append.values())) <= QUICK_ROWS:
-        return False
-    rows = (row for stream in append.values() for row in stream)
-    return sum(map(len, rows)) + sum(len(key) + len(data or b"") for key, data in puts.items()) <= QUICK_BYTES

@@ -58,7 +58,6 @@ class SqliteFile:
         self._db: sqlite3.Connection | None = None
         self._opened: tuple[int, int] | None = None
         self._boot = boot_id()
-        self._patience = BUSY_TIMEOUT
         self._unsaved = 0  # commits since the last checkpoint
 
     def closed(self) -> StoreUnavailable:
@@ -95,11 +94,10 @@ class SqliteFile:
                 " use another path, or make its parent writable"
             ) from error
         with ExitStack() as undo:
-            db = sqlite3.connect(self.path, timeout=BUSY_TIMEOUT, isolation_level=None, check_same_thread=False)
+            db = sqlite3.connect(self.path, timeout=BUSY_TIMEOUT, isolation_level=None)
             undo.callback(db.close)
             self._prepare(db)
             self._db, self._opened = db, self._inode()
-            self._patience = BUSY_TIMEOUT
             undo.pop_all()
 
     def disconnect(self) -> None:
@@ -151,17 +149,6 @@ class SqliteFile:
         self._unsaved += 1
         if self._unsaved >= CHECKPOINT_AFTER:
             self._checkpoint(db)
-
-    @property
-    def is_checkpoint_near(self) -> bool:
-        """Whether even a small commit would take long."""
-        return self._unsaved + 1 >= CHECKPOINT_AFTER
-
-    def set_patience(self, seconds: float) -> None:
-        """Set how long the next calls wait for another writer."""
-        if self._db is not None and seconds != self._patience:
-            self._db.execute(f"PRAGMA busy_timeout = {seconds * 1000:.0f}")
-            self._patience = seconds
 
     def _checkpoint(self, db: sqlite3.Connection) -> None:
         """Move the write-ahead log into the file while no process can write.

@@ -57,21 +57,3 @@ def test_only_streams_that_have_grown_are_read(tmp_path, monkeypatch):
         await there.close()
 
     asyncio.run(asyncio.wait_for(scenario(), 30))
-
-
-def test_a_small_commit_waits_for_another_writer_without_stalling_its_loop(tmp_path, monkeypatch):
-    monkeypatch.setattr(sqlite, "QUICK", 60)
-
-    async def scenario():
-        store = SqliteStore(tmp_path / "lab.db")
-        await store.open()
-        await store.commit(append={"run": [b"first"]})
-        with closing(sqlite3.connect(store.path, isolation_level=None)) as other:
-            other.execute("BEGIN IMMEDIATE")
-            asyncio.get_running_loop().call_soon(other.execute, "COMMIT")
-            await store.commit(append={"run": [b"second"]})
-        await store.commit(append={"run": [b"third"]})
-        assert [row.data for row in await store.read("run")] == [b"first", b"second", b"third"]
-        await store.close()
-
-    asyncio.run(scenario())
