@@ -342,7 +342,7 @@ def messages(lab, run, proposal):
         ms.Called(now, "other", CALL),
         ms.Reviewed(now, proposal, "other", "approve", "why"),
         ms.ChargeExperimenter(now, "other", 1.0),
-        ms.Tell(now, "dana", "other", "why?"),
+        ms.TellAgent(now, "dana", "other", "why?"),
         ms.Replied(now, "other", 1, "because"),
         ms.StopNode(now, "dana", "nobody"),
         ms.AllowSpending(now, "dana", ("nobody",)),
