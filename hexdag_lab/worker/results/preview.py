@@ -196,7 +196,9 @@ def _plain(value: Any) -> Preview:
         exact = isinstance(value, Integral) and abs(number) >= EXACT
         return Preview("number", text, int(value) if exact else number)
     text = value if isinstance(value, str) else repr(value)
-    return Preview("text", shortened(text, TEXT), shortened(text, MAX_DOCUMENT))
+    beginning = text[:TEXT]
+    is_encoded = beginning.isascii() and len(beginning.split()) == 1  # such as base64, which nobody reads
+    return Preview("text", shortened(text, TEXT), shortened(text, TEXT if is_encoded else MAX_DOCUMENT))
 
 
 _SHORT = reprlib.Repr()
