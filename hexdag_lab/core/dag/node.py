@@ -199,7 +199,7 @@ class NodeSpec:
             if value is not DEFAULTS[name] and not fits(value):
                 raise SchemaError(f"{self.name}: {name} must be {expected}, not {value!r}")
         if self.workers is not None and self.each is None:
-            fix = 'add each="…", or set the size of the pool with hx.Lab(workers=…)'
+            fix = 'add each="…", or leave it out. The size of the pool is a setting of the lab'
             raise SchemaError(f"{self.name}: workers= spreads the items of a map; {fix}")
         for name in self.params:
             if not self.code.accepts(name) and name != self.each:
