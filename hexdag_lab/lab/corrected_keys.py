@@ -21,6 +21,7 @@ from ..core.dag.code_change import changed_names, renewed
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine.state import RunState
+from ..core.runs.run import NodeState
 from ..pickling.ship import pack, traits_of
 from ..runtime.artifacts.shipping import Shipping
 
@@ -36,6 +37,28 @@ def with_corrected_keys(state: RunState, change: Changeset, shipping: Shipping) 
         with suppress(HexdagError):  # the stored code can still run
             if _differs_only_in_keys(stored, live, shipping):
                 nodes[name] = NodeChange(stored.digest, shipping.spec(live))
+    return _with_nodes(change, nodes)
+
+
+def awaits_retry(state: RunState, new: NodeSpec) -> bool:
+    """Whether a node that calls a model has failed, and only what it uses has changed since.
+
+    A key is corrected in several cells, and until the last of them the client has the old one."""
+    stored = state.dag.nodes[new.name]
+    if state.nodes[new.name].state is not NodeState.FAILED or new.but(code=stored.code).digest != stored.digest:
+        return False
+    has_called = any(entry.source.node == new.name for entry in state.ledger.entries.values())
+    return has_called and stored.code.own == new.code.own
+
+
+def with_held_code(state: RunState, change: Changeset, held: Iterable[NodeSpec], shipping: Shipping) -> Changeset:
+    """Extend a change that runs nodes again by the code that a live notebook has held back for them."""
+    again = (spec for spec in held if spec.name in change.results)
+    nodes = {spec.name: NodeChange(state.dag.nodes[spec.name].digest, shipping.spec(spec)) for spec in again}
+    return _with_nodes(change, nodes)
+
+
+def _with_nodes(change: Changeset, nodes: dict[str, NodeChange]) -> Changeset:
     if not nodes:
         return change
     handling = {**dict.fromkeys(nodes, Handling("finish_old", "keep")), **change.handling}

@@ -85,7 +85,7 @@ from ..worker.source import SourceText
 from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
-from .corrected_keys import with_corrected_keys
+from .corrected_keys import with_corrected_keys, with_held_code
 from .file_check import check_files, checked_state
 from .file_support import file_support
 from .inbox import InboxList
@@ -902,7 +902,10 @@ class Run:
     ) -> ProposalHandle:
         connection = self._connection
         if getattr(by, "id", by) in (None, connection.owner.id):  # from anybody else, new code would need a review
-            change = with_corrected_keys(self.state, change, connection.shipping)
+            state = self.state
+            if (graph := live_graph_of(connection, self.id)) is not None:
+                change = with_held_code(state, change, graph.held_code.values(), connection.shipping)
+            change = with_corrected_keys(state, change, connection.shipping)
         return self.proposed(by, change, reason, in_reply_to=in_reply_to)
 
     def rerun(

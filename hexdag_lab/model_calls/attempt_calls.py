@@ -162,7 +162,7 @@ class AttemptTicket(Ticket, PaceableTicket):
         self.place = "", 0  # the digest of its request, and its count
         self.sent_at = self.shown_at = 0.0
         if scope.item is not None and scope.attempt.of_map is not None:
-            self.paced = PacedCall(scope.attempt.pacer, request, scope)
+            self.paced = PacedCall(scope.attempt.pacer, self.id, request, scope)
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()

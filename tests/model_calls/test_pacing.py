@@ -1,12 +1,15 @@
 """A map keeps to a provider's limit. `test_pace_rule` has the rule itself."""
 
 import json
+import threading
 import time
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.machine.messages import StopNode
+from hexdag_lab.core.machine.decide import decide
+from hexdag_lab.core.machine.events import CallsReserved, ModelCalled
+from hexdag_lab.core.machine.messages import Lost, StopNode
 from hexdag_lab.model_calls.pacing import rule
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from hexdag_lab.views.model.models import progress_with_calls
@@ -104,3 +107,32 @@ def test_after_stop_a_map_goes_on_with_the_answers_that_it_has(lab, model, monke
 def test_the_wait_does_not_use_up_the_timeout_of_an_item(inline_lab, model, function):
     model.script = in_turn(busy(4), None)
     assert start(inline_lab, model, "a", function, timeout=3).wait(60)["answers"] == ["1"]
+
+
+def test_a_lost_attempt_is_charged_only_for_the_call_that_had_its_slot(inline_lab, model, tmp_path):
+    may_answer = threading.Event()
+
+    def script(prompt):
+        if len(model.asked) == 2:
+            may_answer.wait(30)
+            return None
+        return busy(0.01 if len(model.asked) == 1 else 100)
+
+    def after_the_first(text, url: str):
+        while text and not (tmp_path / "go").exists():
+            time.sleep(0.01)
+        return ask(url, text)
+
+    model.script = script
+    run = start(inline_lab, model, range(5), after_the_first, concurrency=5)
+    try:
+        until(lambda: len(model.asked) == 2)
+        (tmp_path / "go").touch()
+        until(lambda: len(model.asked) > 2 and sum(call.is_queued for call in run.state.ledger.open.values()) == 4)
+        state = run.state
+        events, _ = decide(state, Lost(time.time(), "answers", state.nodes["answers"].fence, "killed"))
+        assert [event.source.item for event in events if isinstance(event, ModelCalled)] == [0]
+        assert sum(len(event.released) for event in events if isinstance(event, CallsReserved)) == 4
+    finally:
+        may_answer.set()
+        run.cancel()

@@ -11,6 +11,7 @@ from hexdag_lab.model_calls.formats import format_of
 from hexdag_lab.model_calls.response import read_response
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.cli.conftest import Shell
+from tests.lab.notebook.conftest import notebook as notebook
 from tests.model_calls.billing import ask
 
 WRONG_KEY = Misbehaviour(401, b'{"error": {"message": "This key is not known."}}')
@@ -55,6 +56,7 @@ def test_a_map_fails_after_ten_items_and_a_retry_does_them_all(lab, model):
     run = start(lab, model, 30, concurrency=1)
     assert (run.status, len(model.asked)) == ("FAILED", 10)
     assert "This key is not known" in run.why("answers")
+    assert "retry the run" in run.why("answers")
     model.script = lambda prompt: None
     run.retry()
     run.wait(60)
@@ -65,6 +67,11 @@ def test_few_items_start_while_others_wait_for_their_retries(inline_lab, model):
     model.script = lambda prompt: WRONG_KEY
     assert start(inline_lab, model, 200, retries=1, backoff=0.3).status == "FAILED"
     assert len(set(model.prompts)) <= 20
+
+
+def test_a_short_map_names_the_next_step_too(inline_lab, model):
+    model.script = lambda prompt: WRONG_KEY
+    assert "retry the run" in start(inline_lab, model, 2).why("answers")
 
 
 def test_one_answer_keeps_the_map_going(inline_lab, model):
@@ -104,3 +111,44 @@ def test_the_command_retry_says_how_to_use_a_key_that_was_corrected_in_the_file(
     file.write_text(FILE.format(key=repr(right), url=model.url) + "# corrected")
     assert "--run-id r --retry" in shell.elsewhere("retry", "r", "--pool", "inline", code=1)
     shell.elsewhere(*command, "--retry")
+
+
+IMPORTS = """
+from pydantic_ai import Agent
+from pydantic_ai.models.openai import OpenAIChatModel
+from pydantic_ai.providers.openai import OpenAIProvider
+"""
+AGENT = "agent = Agent(OpenAIChatModel('gpt-4o', provider=OpenAIProvider(base_url={!r}, api_key=KEY)))"
+SOLVE = """
+@hx.node
+def cases():
+    return list('abcdefghijkl')
+
+@hx.node(each='cases', workers='all')
+async def solve(case):
+    return (await agent.run(case)).output
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("prefix", "last"),
+    [("sk-made-up-0123456789-", "run.retry()"), ("", AGENT + "\nrun.retry()"), ("", SOLVE)],
+    ids=range(3),
+)
+def test_a_live_notebook_waits_with_a_corrected_key_until_its_client_has_it(notebook, model, prefix, last):
+    model.script = lambda prompt: None if model.asked[-1].headers["authorization"].endswith("right") else WRONG_KEY
+    agent = AGENT.format(model.url)
+    notebook.open().cells(IMPORTS, f"KEY = '{prefix}wrong'", agent, SOLVE)
+    run = notebook.get("run")
+    with pytest.raises(hx.RunFailed):
+        run.wait(30)
+    assert "cannot run the items" not in str(run.story("solve"))
+    version = run.state.version
+    for cell in (f"KEY = '{prefix}right'", "pass" if AGENT in last else agent):
+        notebook.cell(cell)
+        assert (run.status, run.state.version) == ("FAILED", version)
+    notebook.cell(last.format(model.url))
+    notebook.cell("results = run.wait(30)")
+    assert len(notebook.get("results")["solve"]) == 12
+    assert not run.stale

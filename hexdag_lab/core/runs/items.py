@@ -20,6 +20,7 @@ from .shards import ShardRole
 from .value import Kept
 
 MAX_LINE = 400  #: characters about a failed item
+FIX_FOR_DENIED = "Correct the key, the model or the account, create the client again, and retry the run"
 MAX_DENIED = 10  #: items that fail of a wrong key, before a map without any answer gives up
 
 

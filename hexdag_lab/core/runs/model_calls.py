@@ -326,6 +326,8 @@ class CallReservation:
         replays: The id of the call whose answer it gets.
         tokens: Those that are set aside of an agent's limit.
         place: As in its intent, and so is `step`.
+        is_queued: Whether it waits for a slot of the pace, so that the provider cannot bill it.
+        slot_request: The number of the `SlotRequest` that has last changed that.
     """
 
     id: str
@@ -341,6 +343,8 @@ class CallReservation:
     tokens: int = 0
     place: StepPlace | None = None
     step: str = ""
+    is_queued: bool = False
+    slot_request: int = 0
 
 
 check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, MapReport, ModelRoute)

@@ -41,6 +41,8 @@ class SlotRequest:
         refusals: Those since its last request.
         has_accepted_calls: Whether the provider is working on any of its calls.
         probe_wait: How long nothing must have got through before any of them may be a probe.
+        queued: The ids of its calls without a slot, first those of `sizes`. None of them goes until the lab allows it.
+        number: Counts the attempt's requests, from 1.
     """
 
     host: str
@@ -49,6 +51,8 @@ class SlotRequest:
     refusals: tuple[RateRefusal, ...] = ()
     has_accepted_calls: bool = False
     probe_wait: float = 0.0
+    queued: tuple[str, ...] = ()
+    number: int = 0
 
 
 @record
@@ -62,6 +66,7 @@ class SendSlots:
         is_probe: Whether this slot, or else the next, is the first after a refusal that named no wait.
         stalled: The seconds since a call was last seen to get through.
         why_held: Why the attempt may send nothing, as after Stop.
+        released: The queued calls that have no reservation any more, and so must not be sent.
     """
 
     rate: float | None = None
@@ -71,6 +76,7 @@ class SendSlots:
     is_probe: bool = False
     stalled: float = 0.0
     why_held: str = ""
+    released: tuple[str, ...] = ()
 
 
 @record

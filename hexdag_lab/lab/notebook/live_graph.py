@@ -36,7 +36,7 @@ from ...core.runs.inputs import readers
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
 from ..connection.connection import Connection
-from ..corrected_keys import with_corrected_keys
+from ..corrected_keys import awaits_retry, with_corrected_keys
 from ..file_check import changed_file, check_files
 from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
@@ -154,6 +154,7 @@ class LiveGraph(FollowingRun):
         sync: What the latest update has found.
         defined: The notebook's nodes when they were last looked for.
         modules: The user's modules that the notebook has imported.
+        held_code: The new code of failed nodes, which the next retry brings in.
         taken: The approved version that its cells were offered.
         screen: What shows it below the cells. A new screen finds the one before it here, and takes over its outputs.
         on_sync: Called after each update.
@@ -179,6 +180,7 @@ class LiveGraph(FollowingRun):
         self.modules.look()
         self._wanted, self._retried, self._made = set[str](), set[str](), list[str]()
         self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
+        self.held_code: dict[str, NodeSpec] = {}
         self._agreed: dict[str, NodeSpec] = {}
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, Defined] = old.defined if old else {}
@@ -414,14 +416,19 @@ class LiveGraph(FollowingRun):
             self._wanted -= self._asked[1]
             self._asked = None
         others = borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
-        found = graph_update(
+        specs = [_wired_as_in(state.dag, one) for one in self.defined.values()]
+        update_to = partial(
+            graph_update,
             state,
-            [_wired_as_in(state.dag, one) for one in self.defined.values()],
             inputs=state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns),
             merged=partial(merged, shipping=self._connection.shipping),
             renewed=others.renewed,
             agreed=self._agreed,
         )
+        found = update_to(specs)
+        self.held_code = self._held_for_retry(state, found.change)
+        if self.held_code:
+            found = update_to([spec for spec in specs if spec.name not in self.held_code])
         self._agreed.update(found.agreed)
         behind = others.behind | {name: one.problem for name, one in self.defined.items() if one.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
@@ -464,6 +471,15 @@ class LiveGraph(FollowingRun):
             asked,
             others.reloadable,
         )
+
+    def _held_for_retry(self, state: RunState, change: Changeset) -> dict[str, NodeSpec]:
+        """New code starts a failed node again, so a corrected key stays out until a retry or a cell asks for it."""
+        dag = change.target
+        if dag is None:
+            return {}
+        failed = [name for name in change.changed if name in self.defined and awaits_retry(state, dag.nodes[name])]
+        unwanted = (name for name in failed if self._wanted.isdisjoint({name, *dag.above(name), *dag.below(name)}))
+        return {name: dag.nodes[name] for name in unwanted}
 
     def _planned(self, found: GraphUpdate) -> Refresh:
         """Add to a change what becomes of the results."""

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import count
 from queue import Empty, SimpleQueue
 from typing import Literal, Protocol
 
@@ -38,9 +39,10 @@ SendOrder = Literal["send", "give up"] | MadeResponse
 class PacedCall(QueuedCall):
     """One call of a map. Its caller uses the methods. `sent_at` is when it was last sent, on the monotonic clock."""
 
-    def __init__(self, pacer: AttemptPacer, request: ModelRequest, scope: Activity) -> None:
+    def __init__(self, pacer: AttemptPacer, id_: str, request: ModelRequest, scope: Activity) -> None:
         super().__init__(size=0)
         self._pacer, self.request, self.scope = pacer, request, scope
+        self.id = id_
         self.sent_at = 0.0
         self.order: Future[SendOrder] | None = None
 
@@ -104,6 +106,7 @@ class AttemptPacer:
         self.under_way = set[PacedCall]()
         self._queues: dict[PaceTarget, SendQueue[PacedCall]] = {}
         self._changes = SimpleQueue[Callable[[], None]]()
+        self._numbers = count(1)
         self._lock = threading.RLock()
         self._is_running = False
 
@@ -171,17 +174,24 @@ class AttemptPacer:
             _release(call, "send")
         if (request := queue.request(time.monotonic())) is None:
             return
-        slots = self._ask(request)
+        # An action may outlive its attempt, so its calls must keep their reservations.
+        queued = tuple("" if call.scope.is_in_action else call.id for call in queue.without_slot())
+        slots = self._ask(replace(request, queued=queued, number=next(self._numbers)))
+        for call in [call for call in queue.calls if call.id in slots.released]:
+            self._refuse(call, "its attempt has lost touch with the lab")
         if slots.why_held:
             queue.follow(SendSlots(ask_in=MAX_SILENCE), time.monotonic())
             for call in [] if self._attempt.waits_in_place else list(queue.calls):
-                call.scope.refusal = call.scope.refusal or slots.why_held
-                self._remove(call, MadeResponse.refusal(call.request, OUT_OF_MONEY, slots.why_held))
+                self._refuse(call, slots.why_held)
             return
         queue.follow(slots, time.monotonic())
         if slots.rate is None:
             for call in list(queue.calls):
                 self._remove(call, "give up" if call.refusals else "send")
+
+    def _refuse(self, call: PacedCall, why: str) -> None:
+        call.scope.refusal = call.scope.refusal or why
+        self._remove(call, MadeResponse.refusal(call.request, OUT_OF_MONEY, why))
 
     def _ask(self, request: SlotRequest) -> SendSlots:
         if request.refusals:
@@ -190,9 +200,9 @@ class AttemptPacer:
             request = replace(request, has_accepted_calls=(request.host, request.model) in accepted)
         try:
             grants = self._report(CallReport(pace=request))
-        except Exception:  # the calls have their money, and must not wait forever
+        except Exception:  # the calls must not wait forever, and the lab takes the queued ones for unsent
             _log.debug("the lab has given no slots", exc_info=True)
-            return SendSlots()
+            return SendSlots(released=request.queued)
         if grants is None:
             return SendSlots(why_held="the lab is closed")
         if grants.pace is None:

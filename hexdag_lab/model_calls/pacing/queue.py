@@ -51,6 +51,7 @@ class SendQueue(Generic[Call]):
         self.calls: list[Call] = []
         self._refusals: list[RateRefusal] = []
         self._booked = deque[tuple[float, int, Call]]()  # the time, the slot and the call
+        self._asked: list[Call] = []
         self._ask_at = self._heard_at = self._stalled_at = 0.0
         self._is_probing = self._is_patient = self._counts_tokens = False
         self.last_accepted = -inf  #: when the latest call was sent that has ended without a refusal
@@ -82,8 +83,14 @@ class SendQueue(Generic[Call]):
         ready = [] if self._booked or refusals or now < self._ask_at else self._ready(now)
         if not (ready or refusals or now >= self._heard_at + MAX_SILENCE):
             return None
+        self._asked = ready
         probe_wait = min((call.probe_wait for call in ready if self._is_patient), default=0.0)
         return SlotRequest(*self.target, tuple(call.size for call in ready), refusals, probe_wait=probe_wait)
+
+    def without_slot(self) -> list[Call]:
+        """Return the calls that have no slot, first those of the request that was just made."""
+        listed = {*self._asked, *(call for _, _, call in self._booked)}
+        return [*self._asked, *(call for call in self.calls if call not in listed)]
 
     def follow(self, slots: SendSlots, now: float) -> None:
         self._heard_at, self._ask_at = now, now + slots.ask_in
@@ -91,7 +98,8 @@ class SendQueue(Generic[Call]):
             self._booked.clear()
         self._is_probing = slots.is_probe
         self._stalled_at = now - slots.stalled
-        for slot, (delay, call) in enumerate(zip(slots.delays, self._ready(now), strict=False), slots.first):
+        calls = self._ready(now) if slots.is_probe else self._asked
+        for slot, (delay, call) in enumerate(zip(slots.delays, calls, strict=False), slots.first):
             self._booked.append((now + delay, slot, call))
         self._is_probing &= not slots.delays
 

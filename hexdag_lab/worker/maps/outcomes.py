@@ -10,7 +10,7 @@ from ...core.base.codec import decode, encode
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief, builtin, encodable
 from ...core.base.wording import first_few, shortened
-from ...core.runs.items import AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
+from ...core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
 from ...core.runs.run import Failure
 from ...core.runs.value import Kept
 from ..failures import failure_of
@@ -146,4 +146,6 @@ def failure_of_map(items: Sequence[MapItem], ended: EndedItems) -> Failure | Non
         text += f": {first.message}"
     if len(names) > 1:
         text += f" ({len(names):,} of {len(items):,} items failed: {first_few(names, MAX_NAMED)})"
+    if all(outcome.is_denied for outcome in ended.values()):
+        text += f". {FIX_FOR_DENIED}"
     return replace(first, message=text)

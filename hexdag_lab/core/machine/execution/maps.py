@@ -6,7 +6,7 @@ like any other, and the next attempt goes on with the remaining items. After a w
 
 from __future__ import annotations
 
-from ...runs.items import MAX_DENIED, ItemRecord, ItemReport
+from ...runs.items import FIX_FOR_DENIED, MAX_DENIED, ItemRecord, ItemReport
 from ...runs.model_calls import MapReport
 from ...runs.run import Failure, NodeRecord, RunStatus
 from .. import events as ev
@@ -55,9 +55,8 @@ def failure_of_wrong_key(items: ItemRecord) -> Failure:
     denial = next(item.denial for item in items.failed if item.denial is not None)
     left = (items.total or 0) - items.done - len(items.failed)
     why = f"the provider has refused the key, the model or the account for {items.denied:,} items, and answered none"
-    return Failure(
-        denial.kind, f"{denial.message} ({why}, so the map has stopped with {left:,} left)", types=denial.types
-    )
+    text = f"{denial.message} ({why}, so the map has stopped with {left:,} left). {FIX_FOR_DENIED}"
+    return Failure(denial.kind, text, types=denial.types)
 
 
 def allowed_items(state: RunState, node: str, wanted: int) -> int:

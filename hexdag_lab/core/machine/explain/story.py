@@ -111,6 +111,8 @@ def _about_shard(event: ev.ShardChanged) -> str:
             return f"{event.node} uses worker {event.worker}"
         case "lost":
             return f"{event.node} repeats the unfinished items of worker {event.worker}: {event.why}"
+        case "unfit" if event.why.partition(":")[0].endswith("AuthenticationError"):
+            return f"the provider has refused the key that {event.node} sent from worker {event.worker}: {event.why}"
         case "unfit":
             return f"worker {event.worker} cannot run the items of {event.node}: {event.why}"
     return ""

@@ -54,7 +54,8 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
     if rec.state is NodeState.SUCCEEDED and rec.why_stale:
         return f"stale: {rec.why_stale}"
     if (rec.is_under_way or node in state.steps.given_up) and (waits := _waits_in_place(state, node, fixes)):
-        return waits
+        is_paced = rec.state is NodeState.RUNNING and rec.items.pace is not None
+        return f"{waits}; {rec.items.pace}" if is_paced else waits
     if rec.state is NodeState.RUNNING and rec.items.pace is not None:
         return str(rec.items.pace)
     if rec.state in (NodeState.RUNNING, NodeState.SUCCEEDED):

@@ -23,6 +23,9 @@ class CallsReserved(Event):
     reservations: tuple[CallReservation, ...] = ()
     released: tuple[str, ...] = ()
     routes: tuple[ModelRoute, ...] = ()
+    queued: tuple[str, ...] = ()  #: calls that begin to wait for a slot of the pace
+    dequeued: tuple[str, ...] = ()  #: calls that may be sent now
+    slot_request: int = 0
 
 
 @record

@@ -106,6 +106,9 @@ def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
     for id_ in e.released:
         state = _forget(state, id_)
     state = reserve(state, *e.reservations)
+    for id_ in (*e.queued, *e.dequeued):
+        call = replace(state.ledger.open[id_], is_queued=id_ in e.queued, slot_request=e.slot_request)
+        state = state._replace(ledger=state.ledger._replace(open=state.ledger.open.updated({id_: call})))
     if not e.routes:
         return state
     routes = state.ledger.routes.updated({route.name: route for route in e.routes})

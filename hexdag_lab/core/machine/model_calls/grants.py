@@ -325,7 +325,11 @@ def may_lose_calls(step: Step, m: ms.Message) -> bool:
 def charge_lost(step: Step, m: ms.Message) -> None:
     """Charge the reservations of calls that nobody will report, so that no other call waits for them."""
     for reservation in step.state.ledger.open.values():
-        if _is_lost(step, reservation, m):
+        if not _is_lost(step, reservation, m):
+            continue
+        if reservation.is_queued:
+            step.emit(ev.CallsReserved, released=(reservation.id,))
+        else:
             price = reservation.amount
             receipt = CallReceipt(reservation.id, reservation.model, reservation.host, price=price, error=LOST)
             receipt = replace(receipt, is_estimate=bool(price), replayed=bool(reservation.replays))
