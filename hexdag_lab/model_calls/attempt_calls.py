@@ -41,6 +41,7 @@ from ..core.runs.model_calls import (
 from ..core.runs.shards import ItemLease
 from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
+from ..interpreter_settings import garbage
 from .exchange import waking_together
 from .failures import is_denied
 from .pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
@@ -246,6 +247,7 @@ class AttemptCalls:
         self._waiting: list[AttemptTicket] = []
         self._in_flight = set[AttemptTicket]()
         self._call_seconds = 0.0  # of the latest call
+        self._collects_rarely = False
         self._known_routes: set[tuple[str, ...]] = set()
         self._complaints: set[str] = set()
         self._writer = TextWriter(link.store)
@@ -330,7 +332,18 @@ class AttemptCalls:
                 self.waits.look()
                 if self.waits.has_news:
                     self._news.put(None)
+            self._collect_rarely(len(self._in_flight) >= CROWD)
             self._let_news_gather(began)
+
+    def _collect_rarely(self, is_wanted: bool) -> None:
+        """Calls in flight are many young objects, which the garbage collector would search again and again."""
+        if is_wanted == self._collects_rarely:
+            return
+        self._collects_rarely = is_wanted
+        if is_wanted:
+            garbage.take()
+        else:
+            garbage.give_back()
 
     def _let_news_gather(self, since: float) -> None:
         """A report costs more CPU time than a call in it, so many calls go faster with fewer reports."""
@@ -351,7 +364,10 @@ class AttemptCalls:
         news[:0], self._waiting = self._waiting, []
         with self._lock:
             self._is_reporting = bool(news or self.waits.parked) or is_urgent or not self._news.empty()
-            return news if self._is_reporting else None
+            if self._is_reporting:
+                return news
+            self._collect_rarely(False)
+            return None
 
     def _report(self, news: list[_News]) -> None:
         ended = [each for each in news if isinstance(each, _Ended)]

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
-import gc
 import os
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from ..core.base.errors import HexdagError
+from ..interpreter_settings import YOUNG as YOUNG
+from ..interpreter_settings import Borrowed, garbage
 
 T = TypeVar("T")
 
@@ -179,43 +180,8 @@ async def on_thread(call: Callable[[], T], name: str) -> T:
 
 
 TURN = 0.0005  #: seconds that a thread computes on while others wait; Python's own is ten times that
-YOUNG = 10_000  #: objects between two looks for garbage; Python's own is 700, in some releases 2,000
-
-
-class Borrowed(Generic[T]):
-    """A setting that is changed while it is needed: `ours` computes the wanted value from the current one."""
-
-    def __init__(self, read: Callable[[], T], write: Callable[[T], None], ours: Callable[[T], T]) -> None:
-        self._read, self._write, self._ours = read, write, ours
-        self._lock = threading.Lock()
-        self._users = 0
-
-    def take(self) -> None:
-        """One more needs it."""
-        with self._lock:
-            self._users += 1
-            if self._users == 1:
-                self._before = self._read()
-                self._write(self._ours(self._before))
-                self._set = self._read()
-
-    def give_back(self) -> None:
-        """One less needs it."""
-        with self._lock:
-            self._users -= 1
-            if not self._users and self._read() == self._set:
-                self._write(self._before)
-
-
-def _rarer(thresholds: tuple[int, int, int]) -> tuple[int, int, int]:
-    young, older, oldest = thresholds
-    return max(YOUNG, young) if young else 0, older, oldest  # 0: other code has switched it off
-
-
 #: a change waits for other threads half a dozen times until it is dispatched
 turns = Borrowed(sys.getswitchinterval, sys.setswitchinterval, lambda seconds: min(TURN, seconds))
-#: the state of a run is many objects that stay and no cycles, through which Python would look again and again
-garbage = Borrowed(gc.get_threshold, lambda thresholds: gc.set_threshold(*thresholds), _rarer)
 
 
 def return_free_memory() -> None:

@@ -8,8 +8,11 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.persistent import packed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.interpreter_settings import Borrowed
+from hexdag_lab.model_calls import attempt_calls
 from hexdag_lab.runtime.journal import event_pages
 from hexdag_lab.runtime.journal.journal import Past
+from tests.lab.conftest import until
 from tests.model_calls.billing import ask
 
 EVENTS = [ev.CallsReserved(seq, 0.0) for seq in range(1, 41)]
@@ -58,3 +61,11 @@ def test_older_events_leave_the_memory_unless_there_is_no_room_on_the_disk(monke
     assert past_of_events()[9] is not EVENTS[9]
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "missing"))
     assert past_of_events()[9] is EVENTS[9]
+
+
+def test_a_crowd_of_calls_gives_the_garbage_collector_its_settings_back(inline_lab, model, monkeypatch):
+    settings = []
+    monkeypatch.setattr(attempt_calls, "CROWD", 1)
+    monkeypatch.setattr(attempt_calls, "garbage", Borrowed(lambda: "usual", settings.append, lambda usual: "rare"))
+    inline_lab.start(hx.Dag.of(hx.node(name="one")(lambda url: ask(url, "hello"))), {"url": model.url}).wait(60)
+    until(lambda: settings == ["rare", "usual"])
