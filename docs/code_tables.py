@@ -118,9 +118,11 @@ def refusal_table() -> str:
 
 @cache
 def homes() -> dict[str, str]:
-    """The module of each class of the package, by its name. A protocol is never returned, and is left out."""
+    """The module of each class of the package, by its name. Protocols and widgets are never returned."""
     modules = {}
     for file in PACKAGE.rglob("*.py"):
+        if file.parent == PACKAGE / "widgets":
+            continue
         module = ".".join(file.relative_to(PACKAGE.parent).with_suffix("").parts)
         names = re.findall(r"(?m)^class (\w+)\b(?!\(Protocol)", file.read_text("utf-8"))
         modules |= dict.fromkeys(names, module)
