@@ -50,6 +50,7 @@ def test_an_item_is_read_approved_and_rewound_by_keyboard(device, url, pages, ax
         page = pages.open(f"{serving.address}?token=t&page=Run&node=work", **device)
         page.get_by_role("row").filter(has_text="kettle").click(timeout=90_000)
         talk = page.get_by_role("region", name="Conversation: Item 0")
+        talk.get_by_role("button", name="more", exact=True).press("Enter")  # it repeats the item, so it is folded
         for text in AS_WRITTEN:
             talk.get_by_text(text, exact=True).wait_for()
         assert (talk.locator("img").count(), talk.get_by_role("link").all_inner_texts()) == (0, ["[image: photo]"])
