@@ -105,7 +105,7 @@ from .tools.saved_votes import pending_approvals
 from .trial import TrialHandle, start_trial
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
 from .turn import TurnHandle, tell
-from .waiting import await_previews, awaited, people_only, undecided, wait
+from .waiting import await_previews, awaited, is_at_standstill, people_only, undecided, wait
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -328,6 +328,33 @@ class Run:
         proposals = [self.proposal(p.id) for p in waiting if not is_left_to_agents(state, p)]
         questions = [self.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
         return InboxList.by_urgency([*proposals, *questions])
+
+    def wait_for_inbox(self, timeout: float | None = None) -> list[ProposalHandle | QuestionHandle]:
+        """Wait until the run cannot go on without a person, or has ended, and return its `inbox`.
+
+        By then agents have voted or failed, planners have answered, and each item of a map has ended or waits too.
+        A long node that needs no decision is waited for as well. To decide while it runs, use `inbox`, which returns
+        at once. This method decides nothing, and does not raise if the run has failed.
+
+        Args:
+            timeout: The maximum number of seconds to wait.
+
+        Returns:
+            The open proposals and questions, including a request for more budget. The list is empty if the run has
+            ended, or if it is only paused, or a live cell asks before it spends.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+
+        Example:
+            >>> for proposal in run.wait_for_inbox():
+            ...     proposal.vote(lab.owner.id, "approve")
+        """
+        wait_for_standstill = partial(wait, self.feed, is_at_standstill, timeout, stuck=lambda _: "")
+        wait_for_standstill()
+        if self._rerun_deferred():
+            wait_for_standstill()
+        return self.inbox()
 
     def proposal(self, id_: str) -> ProposalHandle:
         """Return a proposal by its id, such as "run-1/p2".

@@ -18,7 +18,9 @@ from math import inf
 from typing import Any
 
 from ..core.base.errors import HexdagError, Refused, WouldBlock
+from ..core.machine.execution.concurrency import MAIN, at_work, lane_of, limit_of
 from ..core.machine.execution.holds import HeldNodes
+from ..core.machine.execution.readiness import current_wave
 from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
 from ..core.machine.model_calls.cost_guard import open_holds, why_held
 from ..core.machine.proposals.apply_proposal import missing_votes
@@ -26,7 +28,7 @@ from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal, ProposalState
 from ..core.runs.question import Question
-from ..core.runs.run import NodeState
+from ..core.runs.run import NodeState, RunStatus
 from ..core.runs.value import Kept
 from ..core.votes.policy import Verdict
 from ..runtime.artifacts.results import Tell
@@ -186,20 +188,55 @@ def in_deaf_cell() -> bool:
 
 def people_only(state: RunState) -> str:
     """The people without whose ballots the run cannot continue; empty while anything else in it is active."""
-    if state.resting or state.at_work or state.dues or state.discussion.open:
+    if state.resting or state.at_work or state.dues or _has_busy_agents(state):
         return ""
-    if any(upto < state.hookable for upto in state.hooks.values()):
-        return ""
-    held = HeldNodes(state)
-    active = (name for name, rec in state.nodes.items() if rec.state in (NodeState.READY, NodeState.RUNNING))
-    if state.short is None and any(name not in held for name in active):
-        return ""  # it waits for a worker, or for `resume`
+    if state.short is None and _needs_worker(state):
+        return ""  # or it waits for `resume`
     waiting = [needed(state, proposal) for proposal in state.open_proposals()]
     waiting += [to_answer(state, question) for question in state.open_questions()]
     waiting += [f"{state.owner}, for {name}: {why_held(hold)}" for name, hold in open_holds(state).items()]
     if state.short is not None and not waiting:
         return state.owner  # it stays paused until a person raises its budget
     return "; ".join(waiting) if waiting and all(waiting) else ""
+
+
+def is_at_standstill(state: RunState) -> bool:
+    """Whether the run has ended, or all that is left waits for a decision which the lab cannot get by itself."""
+    if state.resting:
+        return True
+    if state.at_work or _has_busy_agents(state) or unanswered(state):
+        return False
+    proposals = list(state.open_proposals())
+    if any(proposal.state is ProposalState.CHECKING or missing_votes(proposal) for proposal in proposals):
+        return False
+    if state.status is RunStatus.PAUSED:
+        return True
+    is_trying = any(not trial.over for trial in state.trials.values())
+    if is_trying or state.dues or _needs_worker(state):
+        return False
+    has_votes = any(proposal.state is ProposalState.OPEN for proposal in proposals)
+    return has_votes or any(state.open_questions()) or bool(open_holds(state))
+
+
+def _has_busy_agents(state: RunState) -> bool:
+    """Whether an agent has a turn, or events that it has not seen yet."""
+    return bool(state.discussion.open) or any(upto < state.hookable for upto in state.hooks.values())
+
+
+def _needs_worker(state: RunState) -> bool:
+    """Whether a node could run, without waiting for an agent's hold or for another node."""
+    held = HeldNodes(state)
+    active = (name for name, rec in state.nodes.items() if rec.state in (NodeState.READY, NodeState.RUNNING))
+    return any(name not in held and not _waits_its_turn(state, name) for name in active)
+
+
+def _waits_its_turn(state: RunState, name: str) -> bool:
+    """Whether a node waits for an earlier wave, or for a place under its `concurrency`."""
+    if state.schedule == "waves" and state.dag.level(name) > current_wave(state):
+        return True
+    spec = state.dag.entries[name].spec
+    lane = lane_of(state, spec)
+    return lane != MAIN and len(at_work(state, lane)) >= limit_of(state, spec)
 
 
 def needed(state: RunState, proposal: Proposal) -> str:
