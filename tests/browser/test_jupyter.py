@@ -303,7 +303,7 @@ def test_a_run_and_the_dashboard_are_dark_where_jupyterlab_is(open_notebook: Any
 def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutorial(
     open_notebook: Any, pages: Pages
 ) -> None:
-    tutorial = json.loads((NOTEBOOKS / "04_a_living_graph.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "06_a_living_graph.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/').replace("(preview=False)", "") for cell in cells]
     linear = next(number for number, cell in enumerate(cells) if "SimpleImputer()," in cell)

@@ -240,7 +240,7 @@ def test_the_navigation_leads_wherever_the_map_does(part: Any) -> None:
     ]  # fmt: skip
     entries = [line for line in tree.splitlines() if line.endswith((".md", ".ipynb"))]
     assert len(set(entries)) == len(entries)
-    assert {"../README.md", "../notebooks/04_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
+    assert {"../README.md", "../notebooks/06_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from tests.depth import first_or_all
 from .kernels import Kernel
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
-TUTORIALS = ["04_a_living_graph", "08_versions_and_drafts", "09_failures_and_clusters"]
+TUTORIALS = ["06_a_living_graph", "10_versions_and_drafts", "11_failures_and_clusters"]
 READING = """
 import time as _time
 from hexdag_lab.core.dag.followers import followers as _followers
