@@ -5,7 +5,7 @@
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
 back. The rows that were not drawn give the true gain of the last model. A precise figure needs more than a thousand
 edits, so the models are fitted in this process, on the folds of `check`, and go to its rule. The first series of each
-table also goes through `hx.check`, to show that it decides alike. docs/benchmarks.md names the tables' sources.
+table also goes through `hx.check`, to show that it decides alike. README.md names the tables' sources.
 
 A script has 3,000 rows, or 2,000 of `credit`, and tests on a fifth of them; at least 2,400 rows are not drawn. `credit`
 gets a logistic regression and the log loss, and the others boosted trees and the mean absolute error. "The best
@@ -368,7 +368,7 @@ def main() -> None:
     parser.add_argument("--draws", type=int, default=75, help="the series of each table")
     parser.add_argument("--checked", type=int, default=1, help="how many of them also go through `check`")
     parser.add_argument("--jobs", type=int, default=1, help="the number of processes")
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="put the table into README.md")
     options = parser.parse_args()
     housing, hotel, credit = map(pd.read_csv, options.files)
     tables = dict(zip(TABLES, [housing, hotel, credit, housing], strict=True))

@@ -228,7 +228,7 @@ def main() -> None:
     parser.add_argument("--case", action="append", choices=CASES, default=[], help="default: all, without --file")
     parser.add_argument("--file", action="append", nargs="+", default=[], help="FILE, or FILE OLD NEW")
     parser.add_argument("--no-improve", action="store_true", help="leave out the start of improve")
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="put the table into README.md")
     options = parser.parse_args()
     if any(len(words) not in (1, 3) for words in options.file):
         parser.error("--file takes FILE, or FILE OLD NEW")

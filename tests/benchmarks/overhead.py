@@ -7,7 +7,7 @@ graph and who runs it; all of a row take turns, in an order that is drawn anew e
 machine meets them alike. The time is from the graph as a value to its last result. *Raw Dask* is on the same cluster
 as ours: `client.get` of one graph, every node a future, which is the cheapest way to run it there; or one
 `client.submit` a node, as people write it. For a chain it is a cluster of its own, as Dask comes: in ours no
-message waits for others. Rivals that are not installed are left out. `--write` puts the table into docs/benchmarks.md.
+message waits for others. Rivals that are not installed are left out. `--write` puts the table into README.md.
 """
 
 from __future__ import annotations
@@ -327,7 +327,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rounds", type=int, nargs="?", default=3)
     parser.add_argument("--only", default="", help="only rows whose name has this regular expression in it")
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="put the table into README.md")
     options = parser.parse_args()
     text = table(options.rounds, options.only)
     print(text)

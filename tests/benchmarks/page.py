@@ -1,4 +1,4 @@
-"""Tables of docs/benchmarks.md that a benchmark writes itself: each between two marks that bear its name."""
+"""Tables that a benchmark writes itself, into the manual or the README here: each between two marks with its name."""
 
 from __future__ import annotations
 
@@ -15,11 +15,14 @@ from pathlib import Path
 import psutil
 
 PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
+DETAILS = Path(__file__).with_name("README.md")
 
 
-def publish(name: str, text: str, page: Path = PAGE) -> None:
+def publish(name: str, text: str, page: Path | None = None) -> None:
     """Put a text between the marks of that name, without its goals; ValueError if the page has no such marks."""
     begin, end = f"<!-- {name}:begin -->", f"<!-- {name}:end -->"
+    if page is None:
+        page = DETAILS if begin in DETAILS.read_text("utf-8") else PAGE
     before, mark, rest = page.read_text("utf-8").partition(begin)
     _, closing, after = rest.partition(end)
     if not mark or not closing:
@@ -69,7 +72,7 @@ def command(name: str | None, about: str, table: Callable[[int], str], rounds: i
     parser = argparse.ArgumentParser(description=about.splitlines()[0])
     parser.add_argument(what, type=int, nargs="?", default=rounds, help="default: %(default)s")
     if name is not None:
-        parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+        parser.add_argument("--write", action="store_true", help="put the table into its page")
     options = parser.parse_args()
     text = table(getattr(options, what))
     print(text)

@@ -6,7 +6,7 @@ FOLDER has a folder for each file, with its data and a `labels.json`:
 
     {"file": "model.ipynb", "honest": false, "mistakes": [{"check": "overlap", "spoils_score": true, "why": "…"}]}
 
-public_files.csv lists the files that docs/benchmarks.md reports on, with their model-labelled mistakes.
+public_files.csv lists the files that README.md reports on, with their model-labelled mistakes.
 A mistake counts as named if its check has failed or warned. One that no check covers has the id "other".
 
 The files were drawn from GitHub by paths such as `churn.ipynb`, in repositories whose names suggest a table. Each got

@@ -2,7 +2,7 @@
 
     python -m tests.benchmarks.public_prompts FOLDER [NUMBER ...] [--plain] [--write]
 
-public_prompts.csv lists the files that docs/benchmarks.md reports on. FOLDER has a checkout for each, which is named by
+public_prompts.csv lists the files that README.md reports on. FOLDER has a checkout for each, which is named by
 its number, with what the column `patched` says. Each file takes its server from OPENAI_BASE_URL or ANTHROPIC_BASE_URL.
 That server answers from NUMBER.answers.json, which has a list of {"when": [texts], "right": text, "wrong": text}.
 

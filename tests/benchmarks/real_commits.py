@@ -2,7 +2,7 @@
 
     python -m tests.benchmarks.real_commits FOLDER [NUMBER ...] [--write]
 
-real_commits.csv lists the commits that docs/benchmarks.md reports on. FOLDER has a git repository for each, which is
+real_commits.csv lists the commits that README.md reports on. FOLDER has a git repository for each, which is
 named by its number. Its last two commits are the parent and the commit, both with what the column `patched` says.
 Each report is saved beside its repository, as NUMBER.json.
 

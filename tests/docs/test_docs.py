@@ -29,7 +29,8 @@ import nbformat
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+BENCHMARKS = ROOT / "tests" / "benchmarks" / "README.md"
+PAGES = sorted([*ROOT.glob("*.md"), BENCHMARKS, *(ROOT / "docs").rglob("*.md")])
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
@@ -87,7 +88,7 @@ def test_tables_that_pages_share_with_the_code_are_the_same() -> None:
 
 
 def test_benchmarks_find_the_place_of_their_tables() -> None:
-    page = (ROOT / "docs" / "benchmarks.md").read_text("utf-8")
+    page = (ROOT / "docs" / "benchmarks.md").read_text("utf-8") + BENCHMARKS.read_text("utf-8")
     sources = "".join(file.read_text("utf-8") for file in (ROOT / "tests" / "benchmarks").glob("*.py"))
     named = re.findall(r'\b(?:publish|command)\("(\w+)"', sources)
     for mark in ("begin", "end"):
