@@ -141,6 +141,18 @@ class LLMAgent(Agent):
 
     In a study that names it, it writes and tries code with the tools of an invited assistant.
 
+    One proposal can add 8 nodes, from the 20 operations that match best. A planner can add 20, from 50, and sees the
+    first 400 characters of each plain input, without secrets. An input with a secret fills only a parameter of the same
+    name. The model is told to follow a person's words, and to treat those of other agents as opinions.
+
+    An error of the server is retried twice. If a server refuses the temperature 0, a JSON schema, the token limit or
+    tools in a chat, the agent asks again in another way. If it ignores `tool_choice` and returns the JSON as text, that
+    answer counts. Recordings of earlier releases still play; if one has no answer to a request for changes, the agent
+    proposes nothing.
+
+    If nodes declare a cost, the budget may be in your own units. A model on your own server then takes nothing from it,
+    unless the agent has a `price` or a `cost`, or the model is OpenAI's.
+
     Args:
         model: A model name of pydantic-ai, or the name of a model at `url`.
         url: The address of an OpenAI-compatible server.

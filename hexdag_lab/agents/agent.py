@@ -46,6 +46,8 @@ class Agent:
 
     The functions may be `async`. They should keep no state, because after a crash they are called in a new process.
 
+    An agent has no vote on the tool calls of its own node, and `on_event` gets no events of votes on tool calls.
+
     Args:
         id: Its name in proposals and ballots.
         role: An "orchestrator" proposes and votes. An "executor" runs nodes, proposes and advises. An "observer"

@@ -32,6 +32,17 @@ class CommandAgent(Agent):
     without an experiment end it, but a usage limit is waited out. Its experiments run in the sandbox, but the program
     itself does not.
 
+    The flags come from each program's documentation and source:
+
+    - Claude gets `--print`, only our MCP server, and no built-in tools. It can still reach its provider, and your hooks
+      and instructions. `cost` also holds on a subscription. A start that is killed reports no cost, so it uses up the
+      limit.
+    - Codex gets `exec`, read-only, without shell, web search, connectors, plugins or further agents. Of your
+      `config.toml` it keeps provider, model and login. It can reach its provider, and other built-in tools may read
+      files.
+    - Your own program can reach all that you can. It also finds its task and the file of servers in `HEXDAG_PROMPT` and
+      `HEXDAG_MCP_CONFIG`.
+
     Args:
         id: Its name. "claude" and "codex" need no command; "claude:MODEL" and "codex:MODEL" choose the model, and
             "codex:profile=NAME" takes provider and model from that profile of Codex.

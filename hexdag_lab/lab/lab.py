@@ -120,6 +120,9 @@ class Lab:
     In one process, `Lab(...)` with the same store returns the same lab, and warns of arguments that it ignores. Use it
     as a context manager, sync or async, or `close` it.
 
+    To stay responsive, an open lab makes this process switch threads more often (`sys.setswitchinterval`), and collect
+    garbage less often (`gc.set_threshold`).
+
     Args:
         pool: "dask" for a cluster of the lab's own, "inline" for threads of this process, a scheduler address, or a
             `distributed.Client`.
@@ -140,7 +143,7 @@ class Lab:
             when this process ends.
         regions: Instead of `pool`, a pool for each region. A node chooses its region with `requires={"region:eu"}`.
         region: The region of this process.
-        grouping: Whether several short nodes may share one Dask task.
+        grouping: Whether nodes that take less than 5 ms may share one Dask task, which costs about a millisecond.
         previews: If False, screens and language models see no results, except for nodes with a `preview` function.
         capabilities: What nodes may require of the lab's own workers: `{"gpu"}`, or `{"gpu=1"}` for one node at a time.
         models: Prices and settings for calls of language models, in the runs that this lab starts or attaches.
@@ -342,6 +345,10 @@ class Lab:
         """Return this notebook's own run, whose graph follows its cells: see `Run.follow`.
 
         It continues the run of an earlier session, so that *Restart and run all* repeats nothing.
+
+        A cell asks before it pays over a dollar for a node again. That includes a renamed function, and a node that
+        another live run has paid for since the lab was opened. A cell's output is cut if it is very long, and its
+        widgets appear as text.
 
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
@@ -577,6 +584,17 @@ class Lab:
 
         This adds the lab and a skill for studies to the assistant's settings, and prints the change. The invitation
         outlives the kernel and the lab, until it is withdrawn.
+
+        Without `rows`, it sees this much of a result:
+
+        - Of a table, a Series or an array: the size, and the columns' names and types, but no index. A Series' name is
+          shown if it appears in the node's code.
+        - Of a list, a tuple, a dict or a dataclass: types and sizes. Keys are shown if several dicts share them, or if
+          they appear in the node's code.
+        - Of a string or another object: its length or type.
+        - Of a number, a boolean, None or the answer to an `hx.question`: the value.
+        - Of the numbers in a dict: the metrics, and those with a common name such as "rmse". If the dict has only
+          numbers, also those whose keys appear in the node's code.
 
         Args:
             agent: The name that it gets in this lab.
@@ -833,7 +851,11 @@ class Lab:
         return self._connection.cut_off
 
     def workers(self) -> list[Worker]:
-        """Return the workers as they are now, with their state, node, capabilities and memory."""
+        """Return the workers as they are now, with their state, node, capabilities and memory.
+
+        A worker that is silent for ten heartbeats is shown as failed. On your own cluster, Dask drops it after
+        `distributed.scheduler.worker-ttl`, by default five minutes. A node that only holds the GIL continues.
+        """
         return self._connection.client.workers()
 
     def regions(self) -> list[Region]:

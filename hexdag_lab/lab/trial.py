@@ -29,6 +29,9 @@ from .waiting import await_preview, wait
 class TrialHandle(Mapping[str, Any]):
     """The results of a trial, by node. Reading one waits until the trial is over.
 
+    If an item fails, `changed_items` has its error, and `wait` raises. A rewind fails if the code does not repeat a
+    recorded step. An answer that a rewind has given to another prompt is never replayed.
+
     Example:
         >>> p.try_out()["fit"]
     """

@@ -1,6 +1,12 @@
 """Sends model clients as their recipes, builds them on a worker, and finds the environment variables that they need.
 
 A key that a client itself reads from the environment never travels: the worker reads it from its own.
+
+An agent or a team of CrewAI, smolagents or AutoGen is built anew from its statements, or copied with its messages if it
+can be pickled. A LangGraph graph gets a copy of its saver's threads, and a vector store a copy of its vectors, so
+nothing is embedded again. One that a module holds is imported once for each run on each worker, and the calls that this
+makes count in the bill. The items of a map share one agent, with a warning, under `concurrency=1`, if a module or a
+class holds it, or if the node was proposed as text.
 """
 
 from __future__ import annotations

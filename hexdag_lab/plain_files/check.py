@@ -50,6 +50,19 @@ def check(
     Changed code or settings become a version in the file's `history`. If nothing has changed, nothing runs again.
     In a notebook, the cell shows the report, with *Fix it* for each finding that has an automatic fix.
 
+    It does run again with `in_place`, or if the file reads a server, a database or a shell command's output. On Linux,
+    each run is forked from a process that has imported the common libraries; `HEXDAG_COLD_START=1` turns that off.
+
+    The report also says where the model is wrong, with the confusion matrix or the residuals, and the groups of rows
+    with unusually large errors. They come from a copy of the model on a fold of the training rows. If the model cannot
+    be copied, you see the test rows instead; agents never do. Its picture of the cells is read from your code, so it
+    misses a change that a module makes to its argument.
+
+    A metric that is called on each batch is computed for all batches together, and of several epochs the last counts. A
+    loss of torch (cross-entropy, `NLLLoss`, `BCELoss`, `MSELoss`, `L1Loss`) is the score only if the file has no other.
+    Keras' `evaluate` gives its accuracy, precision, recall, AUC, R² or error, or else its loss; the model predicts the
+    same rows once more for that.
+
     Args:
         file: A `.ipynb` or `.py` file. In a notebook, it defaults to the saved cells above this one.
         base: What to compare it with: a git revision, the number of a version, or another file. Defaults to the

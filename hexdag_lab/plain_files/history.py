@@ -25,6 +25,18 @@ def history(file: str | PathLike[str] | None = None, *, lab: Lab | None = None) 
     A version is recorded when `hx.check`, a study or a pull sees that the code of the file or of its modules has
     changed.
 
+    Anybody who can write the store can record a version, without a vote. The history follows a project that you move
+    together with its `.hexdag`, and a renamed file that keeps 60 % of its statements. Without the lab's key, a restore
+    takes each secret from your present code, and is refused if that line has changed. A version of release 0.5 has no
+    settings, and runs with today's. No version keeps:
+
+    - files that are named like a secret, such as `.env`, `secrets.toml` or `api_key.txt`;
+    - settings that are large, binary, or outside the project;
+    - a script's arguments, and the environment variables that your code reads by name;
+    - the code and the settings of another program, as in `!python prepare.py`;
+    - an optional file that the same code now finds, or no longer finds;
+    - a large table without scored rows, or a small table if the scored rows have changed too.
+
     Args:
         file: A `.ipynb` or `.py` file. In a notebook, it defaults to that notebook.
         lab: The lab that keeps the history. Defaults to the one in `.hexdag`, whose workers are not started.

@@ -79,6 +79,10 @@ def improve(
     After a failed finding or a perfect score, the cell waits for *Fix it* or *Search anyway*, unless you give `agents`,
     `experiments` or `seconds`. Any use of the study but reading its `plan` and `findings` starts the search too.
 
+    On a cluster, each machine keeps your table until the lab closes, in a temporary folder that experiments cannot see.
+    If its worker is lost, that copy may stay until its next study. The time limit starts when the first worker joins,
+    and keeps running while a scheduler restarts. Workers with too little memory are used only if there are no others.
+
     Args:
         file: A `.ipynb` or `.py` file that scores a model on rows that it holds out. In a notebook, it
             defaults to the saved cells above this one.

@@ -42,6 +42,9 @@ class Approvals(Component):
 
     Without `by` or a login, it only shows them.
 
+    On a card of tool calls, the box for all rows leaves out those on which you have voted. To turn your no into a yes,
+    approve that call alone. Invisible characters in arguments are written out.
+
     Args:
         lab: The lab to show.
         by: The voter. Everybody who can open the page votes in this name. It is ignored on a server with logins.

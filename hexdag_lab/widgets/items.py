@@ -24,6 +24,17 @@ class Items(RunComponent):
 
     In a notebook it acts as the lab's owner. On a server without `by` or a login, it only shows.
 
+    The column "actions" has the actions that were done, and "tools" has all other tools. Old results, which are shown
+    until an item has a new one, are not exported. A `preview` option on the node that makes the list hides the items.
+    Large maps have these limits:
+
+    - If the values have over 200 MB, or this process cannot load them, the table has only their beginnings. It loads
+      only pickles that are signed with the lab's key.
+    - An opened item shows 200,000 characters and 500 fields. The search and the CSV file have all of it.
+    - Above 2,000 items, changes are counted only on request, and missing values are not counted.
+    - For a CSV file of over 50 MB, it names the command that writes the file.
+    - A saved report has only the previews of the first 20 items.
+
     Args:
         run: The run to show.
         node: A map or its name, or a reference such as `waves.param.selected`. By default, the run's first map.

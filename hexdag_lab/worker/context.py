@@ -349,6 +349,9 @@ class RunContext:
         its attempt, and its function is called again once there is one. An answer counts only for a question with the
         same text, options, form and `to`, after the same steps. Asking the same question twice gets two answers.
 
+        A question after a model call also waits here if replay is off. After a checkpoint, and in a node with
+        `exclusive` or a counted capability, it ends the attempt.
+
         Args:
             text: The question.
             options: The answers to choose from: a list, an enum class, or a dict from labels to values.

@@ -8,9 +8,9 @@ server = MCPServer("shop")
 
 
 @server.tool()
-def refund(book: str, amount: int) -> str:
+def refund(order: str, amount: int) -> str:
     """Pay money back."""
-    with Path(book).open("a") as file:
+    with Path(order).open("a") as file:
         file.write(f"{amount}\n")
     return "receipt"
 

@@ -27,6 +27,10 @@ class PromptWriter(Agent):
     tries the wording that it gets. It makes at most seven experiments. Of two prompts that do about equally well, it
     keeps the shorter.
 
+    An answer may have 8,000 tokens, so that the model can reason first, or fewer if the money or the server allows no
+    more. In a graph, a real key must come from an environment variable. In the tests, a script plays the strong model,
+    and the requests for Azure, Anthropic, Gemini and Ollama have not met a real server.
+
     Args:
         id: Its name in the study.
         model: The model that writes the wordings; a strong one gains more. Defaults to the one that your code asks.

@@ -53,6 +53,9 @@ class Tuner(Agent):
     CatBoost, and your vectorizer. When another agent has the best experiment, it continues from that code with what it
     has learned.
 
+    It tries only models that have what your code uses, such as `predict_proba`. It keeps your seeds, computed
+    arguments, and usually the model of your `GridSearchCV`.
+
     Args:
         id: Its name in the study.
         seed: With the same seed, scores and run times, it makes the same experiments on one worker.

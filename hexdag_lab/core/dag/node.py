@@ -569,6 +569,22 @@ def node(
 def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
     """Make a node from a function. A parameter that is named like another node gets that node's result.
 
+    Some details matter only in rare cases:
+
+    - A worker gets only the code that the node refers to by name. So `Base.__subclasses__()` misses the classes that it
+      does not mention, and `globals()[name]` finds only functions and upper-case constants.
+    - If a node reads over 1 GB or 1,500 files, their sizes and times are compared instead of their content.
+    - A column of Python objects, such as dates, takes seconds to move for a million rows.
+    - While an async node blocks the shared loop, the others go on beside it. A long queue can still outlast SQLite's
+      timeout, and the items of one map block each other for good. Tasks that a node leaves running are cancelled, and
+      `asyncio.all_tasks` lists only its own. In a study, each attempt takes a whole slot.
+    - An async node that seeds `random` or NumPy keeps its seed's numbers across an `await`, except in threads and while
+      it blocks. The items of a map share one state.
+    - A map takes twice the storage of its result. If its items are very quick, a kill can repeat one finished item in a
+      thousand. While the list's length is unknown, a proposal's cost counts only one item.
+    - A spread map starts with the first free worker; the inline pool, trials and studies have one. What its items print
+      is only in the log, and its result has no metrics from `ctx.metric`.
+
     Args:
         fn: The function: sync, async, or a generator, whose result is what it returns or else last yields.
         name: The node's name. Defaults to the function's.

@@ -19,6 +19,13 @@ TurnState = Literal["open", "proposed", "answered", "failed", "dropped", "over l
 class AgentTurn(NamedTuple):
     """What an agent's `reply` is asked, and later what it has answered.
 
+    - If two planners propose, the first plan or repair that is applied supersedes its rival.
+    - A revision that is under way is dropped when the proposal is applied, or a person rejects it.
+    - If the lab restarts during a turn, the agent is asked again. If the money runs out, raise the budget, and tell it
+      to go on.
+    - In a live run with a goal, the nodes of the lab's catalog run only as part of a plan. Define them before that run
+      starts. If you edit one that the plan uses, its cell offers to reload it.
+
     Attributes:
         id: The position in the journal at which it began.
         agent: Who is asked.

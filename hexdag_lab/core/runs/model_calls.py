@@ -34,6 +34,21 @@ MAX_ROUTE_OPTIONS = 200  #: an option such as `user` may differ in every call
 class Models:
     """How a lab treats calls of language models.
 
+    Your own client sends each request as you wrote it, except that the lab asks an OpenAI stream for its usage. If the
+    lab cannot record a call, the call goes through, and the node's log says so. What the requests of one attempt repeat
+    is stored once. A key that is a plain word, such as "anything", is hidden only in errors. Under a budget:
+
+    - A call that does not fit gets the HTTP status 402. Its node or item then waits for money, even if your code
+      catches the error. In a node that may have acted, the call waits in place instead. A node with `always=True` is
+      never refused.
+    - A call that waits for others to end does not use up its SDK's timeout, but it does use up an `asyncio.wait_for`.
+      Calls also wait while the store cannot be reached.
+    - An error before the answer has begun costs nothing. A lost answer is charged its reservation, because the provider
+      may bill it, and so is a background response. An answer without token counts is charged by its bytes, so read a
+      stream to its end.
+    - The price of an Azure deployment or a gateway's alias is known from its first answer on. For such a name, or if
+      nodes declare a cost, calls without a token limit go one at a time once 4,096 tokens no longer fit.
+
     Args:
         prices: Dollars for a million tokens, as (in, out), by the beginning of a model's name. The longest match
             counts. Other models have their public price.

@@ -37,6 +37,28 @@ class Sandbox:
     """The permissions of experiments. They can always read the Python installation, and write to a private stand-in
     for the working directory.
 
+    scikit-learn, LightGBM, XGBoost, CatBoost, numba and process pools that fork need nothing more. Other libraries do:
+
+    - torch's `DataLoader` with workers, `SharedMemory`, `Value` and the start method "spawn" need shared memory.
+      Docker's default profile and Ubuntu 24.04 forbid a private one, so they need `shared_memory=True` there.
+    - git needs `read=[".git"]`, which opens every file that was ever committed, labels too.
+    - A Hugging Face model needs `read=["~/.cache/huggingface"]`, and `env=["HF_HOME"]` if you set that. Allow only
+      `hub` in that folder to keep your token out.
+    - The modules of an editable package can be imported. Its other files need `read`, and so do modules that are loaded
+      by name. These are read as they are on disk, with any code of the holdout.
+    - Compiled libraries find only the folders that the code, its parameters or its small inputs name. They can
+      overwrite only the 32 newest allowed files, up to 32 MB.
+
+    Links below an allowed folder are followed, and writing to an absolute path in the project fails. A node that wrote
+    files other than caches runs again after you approve it, so that its files exist. The lab cannot name a denial that
+    compiled code or another program ignores, or a variable that your code looks up in a copy of the environment.
+
+    In a call of a model, an experiment may change the content, the sampling options, the form of the answer and the
+    function tools. Other fields must have values that your run has sent. The broker passes on only the headers
+    `anthropic-*`, `openai-*` and `x-goog-user-project`. It follows the worker's variables for proxies and certificates,
+    but not the options of your client, so set `SSL_CERT_FILE` in place of `verify=`. It refuses a token that changes,
+    as that of `azure_ad_token_provider` does, and the provider's search among tools.
+
     Args:
         read: Files and folders that it may read, relative to the working directory. The lab's own files stay
             unreadable.

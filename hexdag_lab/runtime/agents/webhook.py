@@ -36,6 +36,18 @@ _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 class Webhook:
     """An address that receives each notice as a POST of JSON. Needs the extra `webhook`.
 
+    The lab tries up to eight times if it gets no answer, 408, 425, 429 or 5xx. A notice has these fields:
+
+    - `id` stays the same when the notice is sent again, even after a crash.
+    - `type` is "needed" or "reminder". With `about=`, it can also be "failed", "rests" or "warning".
+    - `person`, `proposal` and `summary` say who is needed, and for what. A question has `question` and `options`
+      instead of `proposal`.
+    - `count` says how many calls of one tool, or questions of a map's items, wait. The other fields are those of the
+      oldest, without its arguments.
+    - `reason` is the proposer's text, cut to 500 characters.
+    - `new_code` and `set_by_hand` name up to 20 nodes or inputs whose code or values need review.
+    - `opened_at` and `deadline` are in Unix time.
+
     Args:
         url: The address, with "http" or "https".
         secret: The name of the environment variable that holds the secret for signing notices.

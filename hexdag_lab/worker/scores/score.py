@@ -225,6 +225,11 @@ def score(
 ) -> Score | float:
     """Compute a metric, or the mean of some marks, so that the lab can tell whether a change is more than chance.
 
+    In simulations of two equally good models, one is wrongly called better in up to 3.2 % of the comparisons, or 4.6 %
+    if the groups are very unequal (`python -m tests.benchmarks.scores`). That covers AUC, average precision, F1, log
+    loss, R², RMSE and MAPE. Medians and maxima get no interval, but are recognised only by the metric's name. If yours
+    has another name, its interval is too narrow, and the rate rises to as much as 9 %.
+
     Args:
         metric: Any function `metric(labels, predictions)` that returns one number, such as `roc_auc_score`. Or, alone,
             a column with a mark for each row: a number or a truth value. In the loop of a checked file, it may be the

@@ -52,6 +52,27 @@ def tool(
     Put it directly on the function, below a framework's own decorator. Outside of a node it is the plain function,
     except that a call which needs a vote is refused.
 
+    A tool cannot be a generator, and a read-only tool cannot call an action. A call that needs a vote can have 100,000
+    characters of arguments, and an item that repeats a rejected call twenty times fails. If a result cannot be pickled,
+    the caller gets it, but a replay has to ask you. So does a replay after a node's parameter has changed, if the tool
+    has injected arguments, a closure, or global state. In a new run, a card and its proposal's `earlier_run` mark a
+    call that equals one of the last 2,000 actions in the lab's last 50 runs.
+
+    In a trial or a study, an action that equals a recorded one gets that result, so an experiment's code can read those
+    of its node. Otherwise `dry_run` answers, or the item fails with "would call refund(…)". A node that has used
+    `dry_run` runs again when the change is applied. The check or the study of a file always uses `dry_run`.
+
+    While a node waits in place:
+
+    - Other nodes of its run use its slot. It also gives up its attempt if any node needs its counted capability, or if
+      its worker is drained. A wait inside an action keeps its slot.
+    - Sync code in an async node or item keeps its thread, and the node's other tasks go on in other threads. So open a
+      SQLite connection that they use with `check_same_thread=False`. Under `nest_asyncio` they pause instead.
+    - A sync tool does not count against asyncio's threads, anyio's, or a `ThreadPoolExecutor` with more than one
+      worker.
+    - After `future.result(timeout)`, the caller has two seconds to ask again, or its request is withdrawn. A timeout of
+      `Thread.join` or `concurrent.futures.wait` is not seen.
+
     Args:
         function: The tool. It keeps its signature, its docstring, and whether it is async.
         read_only: Whether it changes nothing, so that it may run again.

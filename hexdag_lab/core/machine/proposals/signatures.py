@@ -2,6 +2,19 @@
 
 The controller has already checked the signature itself. Each difference between the signed text and the message is a
 refusal of its own. A seat without a key, as in journals from before there were keys, needs no signature.
+
+A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields:
+
+- `type`: "hexdag-lab ballot 1".
+- `run`, `origin`: the run's id, and a hash of its start, because two labs can both have a `run-1`.
+- `proposal`, `digest`: the proposal's id, and a hash of what voters see: proposer, reason, change, code and lost work.
+- `agent`, `role`: the voter.
+- `choice`, `reason`, `via`: the vote; also `most_lost`, `most_cost` and `nodes`, if used.
+- `counter`: a number above all that this agent has signed in this run.
+- `expires`: Unix time. The lab's own signatures last an hour.
+
+The other types are "hexdag-lab proposal 1" (with `base`, `apply_from` and `priority`), "hexdag-lab answer 1" (with
+`question` and `value`) and "hexdag-lab trial 1".
 """
 
 from __future__ import annotations

@@ -1,1 +1,7 @@
-"""Studies. Each is journaled as an unlisted run, whose experiments run beside its graph as trials do."""
+"""Studies. Each is journaled as an unlisted run, whose experiments run beside its graph as trials do.
+
+The terms are a proposal, which starts the study (`opening.open_study`). Each experiment is checked against them
+(`scope.overstep`). It creates no version, so its cost does not grow with their number. Its nodes run in the sandbox,
+and their results stay unsigned. At the end, the holdout is scored, and the run gets a proposal (`ending.conclude`).
+Applying that signs the results (`opening.take_over`).
+"""

@@ -25,6 +25,14 @@ class EarnedTrust(Policy):
     Once people have confirmed enough of their approvals for a tool, their yes decides. Their no or their absence always
     goes to a person. This limits the share of wrong approvals, not the harm of one.
 
+    Confirmations count in the order of the calls, so an unanswered call holds back the later ones. A run starts with
+    the credit of earlier runs, but runs that work side by side do not pass theirs to each other. `Lab.tool_trust` has
+    the agreement, the saved questions and the overruled calls of each tool.
+
+    Credit starts again with new code of the tool, another `risk`, or other voters: their names, trust, family, models,
+    goals, `reads`, or the source of their `vote` function. If you change only a value or a helper that this function
+    uses, change the agent's `family` too.
+
     Args:
         risk: The share of wrong approvals at which agents must not be trusted. 0.05 takes 73 confirmed ones in a row.
         spot_checks: The share of trusted approvals that still go to a person. With 0, nobody notices if the agents get

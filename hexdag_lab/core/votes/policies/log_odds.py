@@ -28,6 +28,12 @@ class LogOdds(Policy):
     Weights are whole thousandths, so that the result is the same on every platform. While no voter has earned a weight,
     the policy rejects.
 
+    A change was good if all its nodes completed, it cost at most 1.5 times its estimate, and it was not reverted within
+    five versions. If it affects a node with a metric, the best value must also not get worse. Only a run's last 256
+    proposals count, and older ones count less. Agents of one family share their weight until their votes show that they
+    differ. Nobody can set earned trust. Proposing earns none, and neither does an outcome that the same voter has
+    judged.
+
     Args:
         prior: The share of proposals that are good, above 0 and below 1.
         cost_false_accept: The cost of accepting a bad proposal, above 0.

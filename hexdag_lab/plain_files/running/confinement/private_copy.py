@@ -1,4 +1,14 @@
-"""The private copy of the owner's project, in which her file runs for the first time."""
+"""The private copy of the owner's project, in which her file runs for the first time.
+
+- Git sees the history, but no remotes or hooks, and a commit changes only the copy. Later runs get the root, the branch
+  and the commit's id, but no history.
+- With an overlay, writes are also private in `/tmp`, `/var/tmp` and the outside folders that the file names. Other
+  writes outside the project need `--in-place`. In later runs, compiled libraries cannot write there.
+- In another user's folder, the newest 200 MB or 3,000 files can be replaced. The others need `--in-place`.
+
+Without overlay mounts, as in Docker, the first 200 MB or 3,000 files are copied, the rest is read-only, and an absolute
+path reads the user's own file. Without Landlock too, as on macOS, the limits are 2 GB of copies and 100,000 files.
+"""
 
 from __future__ import annotations
 

@@ -64,6 +64,15 @@ class ConversationTurn:
 class RecordedConversation:
     """What a node or an item has said and done in its latest pass. Print it to read it.
 
+    An agent inside a marked tool is indented below that call, and replayed steps are marked. If your code has trimmed
+    the history, all messages stay, and an answer says how many were dropped from its prompt. If your code pastes the
+    history into one growing message, each version of that message is shown. A prompt appears when its call has ended.
+    Tools that OpenAI or Anthropic run themselves are only named, and those of Gemini are not shown.
+
+    Screens render Markdown without HTML or remote images. They load the first and the last 75 turns, with 8,000
+    characters of each text, and more on request. Text is as private as that of model calls, and a saved report has no
+    conversations.
+
     Attributes:
         title: Such as "Item 17 of solve".
         turns: Each message once, in order.
