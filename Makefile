@@ -35,7 +35,7 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: ## agents change a running graph, you approve, and a prompt gets its verdict; ARGS=notebook or ARGS="--model NAME"
+demo: ## agents plan and act, you approve a refund, and a worker dies; also ARGS=research or ARGS=notebook
 	@sh .ci/bootstrap .venv-demo
 	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 

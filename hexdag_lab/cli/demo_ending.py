@@ -1,4 +1,4 @@
-"""How both demos end: the commands to try next, and the dashboard."""
+"""How the demos end: the commands to try next, and the dashboard."""
 
 from __future__ import annotations
 

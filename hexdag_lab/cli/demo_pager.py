@@ -1,14 +1,20 @@
-"""Prints the demo's steps, and waits before a line that she has not read would scroll off the screen."""
+"""Prints the demo's steps, and waits before a line that the user has not read would scroll off the screen."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from math import ceil
 
 from rich.console import Console
+from rich.live import Live
 from rich.text import Text
 
+from ..core.machine.state import RunState
+from ..lab import Run
+from ..views.render import terminal
+from .follow import FRAME
 from .questions import typed_answer
 
 PROMPT = "Press Enter to go on. "
@@ -41,6 +47,20 @@ class DemoPager:
         """Show the heading of a step whose lines come one by one."""
         with self.step(title):
             pass
+
+    def follow(self, run: Run, is_reached: Callable[[RunState], bool]) -> RunState:
+        """Draw the waves until the run reaches some state, and return that."""
+        console = self.console
+        with ExitStack() as stack:
+            live = Live(console=console, auto_refresh=False, transient=True)
+            if console.is_terminal:
+                self.make_room(terminal.height_of(terminal.wave_lines(run.state), console.width))
+                stack.enter_context(live)
+            while not is_reached(state := run.state):
+                if console.is_terminal:
+                    live.update(terminal.wave_lines(state), refresh=True)
+                time.sleep(FRAME)
+        return state
 
     def mark_as_read(self) -> None:
         """Note that she has answered a question, or has had time to read."""

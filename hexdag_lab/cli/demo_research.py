@@ -1,16 +1,14 @@
-"""`hexdag-lab demo` from start to end: a graph at work, a proposal and its votes, and the verdict on a prompt."""
+"""`hexdag-lab demo research` from start to end: a graph at work, a proposal and its votes, and a prompt's verdict."""
 
 from __future__ import annotations
 
 import argparse
 import sys
-import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 
 from rich.console import Console
-from rich.live import Live
 from rich.text import Text
 
 from ..agents.model_config import Endpoint
@@ -32,8 +30,7 @@ from ..views.render.terminal_rows import row_heading, row_table
 from ..views.session.dashboard_process import DashboardProcess
 from .demo_ending import offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
-from .demo_vote import approve_for, ask_for_vote, print_ballots
-from .follow import FRAME
+from .demo_vote import UserVote, print_ballots
 from .parser import screen
 
 BUDGET = 2  #: dollars
@@ -59,7 +56,8 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
         address = address and f"{address}&page=Run&run={run.id}"
         _introduce(pager, address, model)
         waits_for_browser = bool(options.serve and address) and not options.yes
-        demo = ResearchDemo(run, lab.owner.id, pager, address, asks, waits_for_browser, is_live=model is not None)
+        user = UserVote(lab.owner.id, pager, address, asks, waits_for_browser)
+        demo = ResearchDemo(run, pager, user, is_live=model is not None)
         demo.write_report()
         demo.edit_prompt()
         with pager.step():
@@ -121,19 +119,13 @@ class ResearchDemo:
     """The steps of one run.
 
     Attributes:
-        address: That of the run in the dashboard; empty if there is none.
-        asks: Whether the user votes at the terminal.
-        waits_for_browser: Whether the user votes in the dashboard, even without a terminal.
         is_live: Whether the calls cost real money.
         shown: The ids of the scout's proposals that have been printed.
     """
 
     run: Run
-    person: str
     pager: DemoPager
-    address: str
-    asks: bool
-    waits_for_browser: bool
+    user: UserVote
     is_live: bool
     shown: set[str] = field(default_factory=set)
 
@@ -180,20 +172,14 @@ class ResearchDemo:
         return None
 
     def _follow(self, is_reached: Callable[[RunState], bool]) -> RunState:
-        """Draw the waves until the run reaches some state, and return that."""
-        console = self.pager.console
-        with ExitStack() as stack:
-            live = Live(console=console, auto_refresh=False, transient=True)
-            if console.is_terminal:
-                self.pager.make_room(terminal.height_of(terminal.wave_lines(self.run.state), console.width))
-                stack.enter_context(live)
-            while not is_reached(state := self.run.state):
-                if self.is_live and state.status is RunStatus.PAUSED:
-                    raise HexdagError(f"the run is paused after {self.run.calls.totals}; try a cheaper --model")
-                if console.is_terminal:
-                    live.update(terminal.wave_lines(state), refresh=True)
-                time.sleep(FRAME)
-        return state
+        def is_reached_within_budget(state: RunState) -> bool:
+            if is_reached(state):
+                return True
+            if self.is_live and state.status is RunStatus.PAUSED:
+                raise HexdagError(f"the run is paused after {self.run.calls.totals}; try a cheaper --model")
+            return False
+
+        return self.pager.follow(self.run, is_reached_within_budget)
 
     def _print_proposal(self, state: RunState, proposal: Proposal) -> None:
         with self.pager.step() as console:
@@ -205,24 +191,12 @@ class ResearchDemo:
             approving = print_ballots(console, team.TRUST, proposal.cast())
             total = sum(team.TRUST.values())
             say(console, f"{approving:.1f} of {total:.1f} approve. It needs a majority, and your yes.")
-            if self.address and (self.asks or self.waits_for_browser):
-                console.print(f"You can vote in the dashboard: {self.address}", soft_wrap=True)
+            self.user.print_address()
 
     def _decide(self, proposal: Proposal) -> None:
         handle = self.run.proposal(proposal.id)
-        console = self.pager.console
-        if handle.terminal:
-            pass  # the voters have rejected it, or the user was quicker in the dashboard
-        elif self.asks:
-            ask_for_vote(self.person, handle, str(proposal.seen), "Add this step?")
-            self.pager.mark_as_read()
-        elif self.waits_for_browser:
-            handle.wait()
-        else:
-            approve_for(self.person, handle, console)  # even a live scout adds only code of this package
-        if not handle.terminal:  # Ctrl-D, and the report would wait forever
-            raise KeyboardInterrupt
-        with self.pager.step():
+        self.user.decide(handle, str(proposal.seen), "Add this step?")  # even a live scout adds only our own code
+        with self.pager.step() as console:
             if handle.state is ProposalState.APPLIED:
                 say(console, f"The graph is at version {len(self.run.versions)}. Finished nodes keep their results.")
             else:

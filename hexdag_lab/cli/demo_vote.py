@@ -7,6 +7,7 @@ import sys
 import termios
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 
 from rich.console import Console
 from rich.text import Text
@@ -16,7 +17,44 @@ from ..core.votes.ballot import Ballot
 from ..lab import ProposalHandle
 from ..views.model.wording import clean
 from ..views.render.terminal import say
+from .demo_pager import DemoPager
 from .follow import FRAME, WORDS
+
+
+@dataclass(frozen=True)
+class UserVote:
+    """Gets the user's ballot in a run that cannot go on without it.
+
+    Attributes:
+        address: That of the run in the dashboard; empty if there is none.
+        asks: Whether the user votes at the terminal.
+        waits_for_browser: Whether the user votes in the dashboard, even without a terminal.
+    """
+
+    person: str
+    pager: DemoPager
+    address: str
+    asks: bool
+    waits_for_browser: bool
+
+    def print_address(self) -> None:
+        """Say where else the user can vote."""
+        if self.address and (self.asks or self.waits_for_browser):
+            self.pager.console.print(f"You can vote in the dashboard: {self.address}", soft_wrap=True)
+
+    def decide(self, proposal: ProposalHandle, seen: str, question: str) -> None:
+        """Return once the proposal is decided. If nobody is asked, it is approved."""
+        if proposal.terminal:
+            return  # the voters have rejected it, or the user was quicker in the dashboard
+        if self.asks:
+            ask_for_vote(self.person, proposal, seen, question)
+            self.pager.mark_as_read()
+        elif self.waits_for_browser:
+            proposal.wait()
+        else:
+            approve_for(self.person, proposal, self.pager.console)
+        if not proposal.terminal:  # Ctrl-D, and the run would wait forever
+            raise KeyboardInterrupt
 
 
 def print_ballots(console: Console, trust: Mapping[str, float], ballots: Mapping[str, Ballot]) -> float:

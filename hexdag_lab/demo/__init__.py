@@ -1,1 +1,1 @@
-"""What the two demos run: a research graph with its agents and recorded answers, and a notebook with reviewers."""
+"""What the demos run: a support desk, a research graph on recorded answers, and a notebook with reviewers."""

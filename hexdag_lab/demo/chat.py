@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Iterable
 from functools import cache
+from typing import Any
 
 import httpx2
+from pydantic import TypeAdapter
 
 from ..agents.model_config import Endpoint
 
@@ -18,7 +21,9 @@ async def ask(model: Endpoint, prompt: str) -> str:
     """Return a model's answer to one prompt."""
     if model.url is None:
         return await _ask_provider(model, prompt)
-    return await _ask_server(model, prompt)
+    message = await complete(model, [{"role": "user", "content": prompt}])
+    answer: str = message["content"] or ""
+    return answer.strip()
 
 
 def check_model(model: Endpoint) -> None:
@@ -37,9 +42,14 @@ async def _ask_provider(model: Endpoint, prompt: str) -> str:
     return result.output.strip()
 
 
-async def _ask_server(model: Endpoint, prompt: str) -> str:
+async def complete(
+    model: Endpoint, messages: list[dict[str, Any]], tools: Iterable[Callable[..., Any]] = ()
+) -> dict[str, Any]:
+    """Return the next message of a conversation, from a server with OpenAI's format."""
     address = f"{str(model.url).rstrip('/')}/chat/completions"
-    body = {"model": model.name, "messages": [{"role": "user", "content": prompt}], "temperature": 0}
+    body = {"model": model.name, "messages": messages, "temperature": 0}
+    if schemas := [_schema_of(tool) for tool in tools]:
+        body["tools"] = schemas
     key = model.secret() or "no-key"
     headers = {"Authorization": f"Bearer {key}"}
     is_local = model.host.startswith(("127.0.0.1:", "localhost:"))  # a proxy could not reach it
@@ -51,5 +61,10 @@ async def _ask_server(model: Endpoint, prompt: str) -> str:
     if response.is_error:
         reason = response.text.replace(key, "…")[:MAX_REASON_LENGTH]  # some servers repeat the key
         raise ConnectionError(f"{model.host} has answered with HTTP {response.status_code}: {reason}")
-    answer: str = response.json()["choices"][0]["message"]["content"] or ""
-    return answer.strip()
+    message: dict[str, Any] = response.json()["choices"][0]["message"]
+    return message
+
+
+def _schema_of(tool: Callable[..., Any]) -> dict[str, Any]:
+    function = {"name": tool.__name__, "description": tool.__doc__, "parameters": TypeAdapter(tool).json_schema()}
+    return {"type": "function", "function": function}

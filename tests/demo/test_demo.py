@@ -197,6 +197,8 @@ def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell
         (("--seed", "-1"), "--seed must be 0 or more"),
         (("--seed", str(2**32)), "below 4294967296"),
         (("research", "--seed", "1"), "leave out --seed"),
+        (("desk", "--seed", "1"), "leave out --seed"),
+        (("desk", "--model", "openai:gpt-4o"), "the desk demo is scripted"),
         (("--model", "llama"), "--model needs a provider"),
         (("--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
     ],

@@ -14,7 +14,8 @@ from tests.demo.record_answers import ask_everything
 from tests.demo.test_demo import ME, read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
-INLINE = ("demo", "--pool", "inline", "--no-serve")
+UNNAMED = ("demo", "--pool", "inline", "--no-serve")  # with a model, that is the research demo too
+INLINE = (*UNNAMED, "research")
 QUESTION = "Add this step? [y/n]"
 pytestmark = pytest.mark.timeout(300)
 
@@ -46,7 +47,7 @@ def test_each_prompt_of_the_graph_has_a_recorded_answer_and_no_other_has():
 @pytest.mark.slow
 @pytest.mark.dask
 def test_without_a_terminal_it_prints_the_address_first_and_tells_the_whole_story(shell):
-    text = shell("demo")
+    text = shell("demo", "research")
     assert re.match(r"Dashboard: http://127\.0\.0\.1:\d+/\?token=", text)
     for said in ("recorded answers", "are scripted", "critic 0.8 approve", "treasurer 0.3 reject", "Verdict: better"):
         assert said in words(text)
@@ -95,7 +96,7 @@ def test_a_model_can_be_named_by_its_provider(monkeypatch):
 @pytest.mark.slow
 def test_a_live_model_answers_proposes_and_votes(shell):
     with live_model() as server:
-        text = words(shell(*INLINE, "--llm", server.url, "--model", "small"))
+        text = words(shell(*UNNAMED, "--llm", server.url, "--model", "small"))
     for said in ("because the model wants it", "critic 0.8 approve the model has voted", "Verdict: better"):
         assert said in text
     assert "recorded answers" not in text
@@ -105,7 +106,7 @@ def test_a_live_model_answers_proposes_and_votes(shell):
 @pytest.mark.slow
 def test_a_server_that_refuses_is_named_before_the_rows_are_sent(shell):
     with ScriptedEndpoint(Misbehaviour(status=401)) as server:
-        text = shell(*INLINE, "--llm", server.url, code=2)
+        text = shell(*UNNAMED, "--llm", server.url, code=2)
     assert "HTTP 401" in text
     assert len(server.asked) == 1
 

@@ -12,12 +12,13 @@ SEEDS = 2**32  #: scikit-learn takes no larger one
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    demo = commands.add("demo", _demo, "see agents change a running graph, or improve a notebook")
+    demo = commands.add("demo", _demo, "see agents plan, act and wait for your yes; it needs no key")
     demo.add_argument(
         "name",
         nargs="?",
-        choices=("research", "notebook"),
-        help="a graph of language models, or a notebook that is checked, fixed and improved; default: research",
+        choices=("desk", "research", "notebook"),
+        help="desk (the default): agents with tools; research (the default with a model): a graph and the verdict on "
+        "its prompt; notebook: a notebook is checked and improved",
     )
     demo.add_argument("--yes", action="store_true", help="approve without asking, unless a model wrote the code")
     demo.add_argument("--seed", type=int, help="run the notebook demo, with this seed for its split and its agents")
@@ -31,7 +32,10 @@ def add(commands: Commands) -> None:
     )
     demo.add_argument("--owner", default=None, help="your name; default: your login name")
     demo.add_argument(
-        "--model", default=None, metavar="NAME", help=f"run it live with this language model, such as {EXAMPLE}"
+        "--model",
+        default=None,
+        metavar="NAME",
+        help=f"run research or notebook live with this model, such as {EXAMPLE}",
     )
     demo.add_argument("--llm", default=None, metavar="URL", help="the OpenAI-compatible server that has the model")
     demo.add_argument("--llm-model", default="default", metavar="NAME", help="with --llm, the same as --model")
@@ -39,16 +43,41 @@ def add(commands: Commands) -> None:
 
 
 def _demo(options: argparse.Namespace) -> int:
+    name = options.name or _implied_name(options)
+    if options.seed is not None and name != "notebook":
+        raise ValueError(f"the {name} demo has nothing random; leave out --seed")
+    if name == "desk":
+        _desk_demo(options)
+        return 0
+
     import sklearn  # noqa: F401  # a small installation lacks it, which is said before anything starts
 
-    has_seed = options.seed is not None
-    if has_seed and options.name == "research":
-        raise ValueError("the research demo has nothing random; leave out --seed")
-    if has_seed or options.name == "notebook":
+    if name == "notebook":
         _notebook_demo(options)
     else:
         _research_demo(options)
     return 0
+
+
+def _implied_name(options: argparse.Namespace) -> str:
+    """A flag of an earlier release still runs the demo that it ran then."""
+    if options.seed is not None:
+        return "notebook"
+    if _names_model(options):
+        return "research"
+    return "desk"
+
+
+def _names_model(options: argparse.Namespace) -> bool:
+    return options.model is not None or options.llm is not None
+
+
+def _desk_demo(options: argparse.Namespace) -> None:
+    from ..demo_desk import run_demo
+
+    if _names_model(options):
+        raise ValueError("the model of the desk demo is scripted; for a live one, run `hexdag-lab demo research`")
+    run_demo(options)
 
 
 def _research_demo(options: argparse.Namespace) -> None:

@@ -38,6 +38,7 @@ from .reading import Plain, Reading, is_plain
 SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
 LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
 OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
+_DEMO_NODES = f"{THIS}.demo."
 _NONE = b"=" + canonical(None)
 
 
@@ -281,7 +282,7 @@ def _home(root: Any) -> str:
 
     An installed package counts if the function's module uses hexdag_lab: it is the user's pipeline, not a library."""
     module = module_of(root)
-    if module.startswith(FILE_NODES):  # they reach most of this package, which would take minutes to hash
+    if module.startswith((FILE_NODES, _DEMO_NODES)):  # they reach most of this package, which would take minutes to hash
         return ""
     counts_as_own = is_own(module) or _uses_hexdag_lab(getattr(root, "__globals__", {}))
     return package_of(module) if counts_as_own else ""

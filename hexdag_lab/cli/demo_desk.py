@@ -1,0 +1,270 @@
+"""`hexdag-lab demo` from start to end: a plan and its votes, agents at work, a killed worker, and the user's vote."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+import tempfile
+from collections import Counter
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+from rich.console import Console
+from rich.text import Text
+
+from ..agents.model_config import Endpoint
+from ..core.base.errors import HexdagError
+from ..core.base.wording import counted
+from ..core.dag.dag import Dag
+from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal, ProposalState
+from ..core.runs.model_calls import Models
+from ..demo import desk, desk_script
+from ..demo.shop import Shop
+from ..lab import Lab, ProposalHandle, Run
+from ..lab.waiting import is_at_standstill
+from ..testing.endpoint import ScriptedEndpoint
+from ..views.model.wording import clean
+from ..views.render import terminal
+from ..views.render.terminal import say
+from ..views.render.terminal_calls import calls_card
+from ..views.session.dashboard_process import DashboardProcess
+from .demo_ending import offer_dashboard, program, say_where_the_lab_is
+from .demo_pager import DemoPager
+from .demo_vote import UserVote, print_ballots
+from .parser import screen
+
+BUDGET = 1  #: dollars
+WORKERS = 2  #: one to kill, and one to take over
+CANCEL_SECONDS = 5.0
+MAX_REASON_LENGTH = 200
+
+
+def run_demo(options: argparse.Namespace) -> None:
+    """Take a new run through all steps."""
+    console = screen()
+    asks = sys.stdin.isatty() and console.is_terminal and not options.yes
+    pager = DemoPager(console, waits=asks)
+    options.continues = "start the demo again for a new run"  # its server and its shop end with this process
+    with ExitStack() as stack:
+        server = stack.enter_context(ScriptedEndpoint(desk_script.answer))
+        shop = _open_shop(stack)
+        lab = stack.enter_context(_open_lab(options))
+        run = _start_run(lab, server, shop, options.run_id)
+        stack.callback(_cancel_if_unfinished, run)
+        serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
+        dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
+
+        demo = DeskDemo(run, pager, shop, server)
+        demo.introduce()
+        demo.show_plans()
+        call = demo.show_work()
+        demo.kill_worker(call, has_own_workers=options.pool == "dask")
+        # Only now is the address shown, so that no vote starts an action while its worker is killed.
+        address = "" if dashboard is None else dashboard.address()
+        address = address and f"{address}&page=Run&run={run.id}"
+        waits_for_browser = bool(options.serve and address) and not options.yes
+        demo.decide(call, UserVote(lab.owner.id, pager, address, asks, waits_for_browser))
+        demo.show_books()
+
+        with pager.step():
+            _say_what_is_next(options, call, console, has_dashboard=bool(address))
+        if dashboard is not None and address:
+            with suppress(KeyboardInterrupt):
+                offer_dashboard(dashboard, address, console, stays=bool(options.serve))
+
+
+def _open_shop(stack: ExitStack) -> Shop:
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="hexdag-shop-"))
+    ledger = Path(folder, "ledger.jsonl")
+    ledger.touch()
+    return Shop(str(ledger))
+
+
+def _open_lab(options: argparse.Namespace) -> Lab:
+    return Lab(
+        pool=options.pool,
+        store=options.store,
+        workers=WORKERS,
+        leader=True,
+        owner=options.owner,
+        catalog=desk.CATALOG,
+        models=Models(prices=desk_script.PRICES),
+    )
+
+
+def _start_run(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | None) -> Run:
+    for agent in desk.team():
+        lab.add_agent(agent)
+    inputs = {"tickets": desk_script.TICKETS, "model": Endpoint(desk_script.MODEL, server.url), "shop": shop}
+    return lab.start(goal=desk.GOAL, inputs=inputs, run_id=run_id, policy=desk.POLICY, budget=BUDGET)
+
+
+def _cancel_if_unfinished(run: Run) -> None:
+    """After Ctrl-C, its refund would stay in the inbox, beside that of the next demo."""
+    if not run.resting:
+        with suppress(HexdagError, TimeoutError):
+            run.cancel(reason="the demo has ended").wait(CANCEL_SECONDS)
+
+
+def _say_what_is_next(
+    options: argparse.Namespace, call: ProposalHandle, console: Console, *, has_dashboard: bool
+) -> None:
+    assert call.step is not None
+    command = program("hexdag-lab")
+    run_id = call.id.partition("/")[0]
+    console.print(f"\nTo read a case: {command} conversation {run_id} solve --item {call.step.item}", soft_wrap=True)
+    console.print(f"The code: {_short_path(desk.__file__)}", soft_wrap=True)
+    console.print(f"More demos: {command} demo research, or demo notebook", soft_wrap=True)
+    say_where_the_lab_is(options.store, console, has_dashboard=has_dashboard)
+
+
+def _short_path(file: str) -> str:
+    return file.removeprefix(f"{Path.cwd()}/")
+
+
+@dataclass(frozen=True)
+class DeskDemo:
+    """The steps of one run. What they print is read from the run, the shop's ledger and the model's server."""
+
+    run: Run
+    pager: DemoPager
+    shop: Shop
+    server: ScriptedEndpoint
+
+    def introduce(self) -> None:
+        """Say what is scripted."""
+        with self.pager.step() as console:
+            say(console, Text(f"Goal: {self.run.goal}", "bold"))
+            say(console, "The tickets and the shop are invented. The planner, the voters and the model are")
+            say(console, "scripted, and you pay nothing. The lab, its workers and the HTTP calls are real.")
+
+    def show_plans(self) -> None:
+        """Print each plan with its votes, once one is applied."""
+        self.pager.heading("1. A planner proposes a graph, and votes count by trust")
+        state = self.pager.follow(self.run, lambda state: bool(state.dag.nodes) or state.resting)
+        with self.pager.step() as console:
+            for plan in state.proposals.values():
+                if plan.by == "planner":
+                    _print_plan(console, plan)
+        self._raise_if_failed()
+
+    def show_work(self) -> ProposalHandle:
+        """Follow the agents until only one call is left, and return that."""
+        self.pager.heading("2. An agent with tools settles each ticket")
+        self.pager.follow(self.run, is_at_standstill)
+        self._raise_if_failed()
+        solved = self.run.result("triage")
+        with self.pager.step() as console:
+            for ticket in desk_script.TICKETS:
+                say(console, f"{ticket}  {self._tool_calls_of(ticket) if ticket in solved else 'dropped as spam'}")
+        (call,) = (proposal for proposal in self.run.proposals.values() if proposal.kind == "tool_call")
+        return call
+
+    def _tool_calls_of(self, ticket: str) -> str:
+        texts = []
+        for step in self.run.steps("solve", ticket):
+            if step.kind == "tool":
+                subject = step.arguments["order"] if not texts else ""
+                amount = f"${step.arguments['amount']}" if "amount" in step.arguments else ""
+                state = "" if step.state == "done" else f"({step.state})"
+                texts.append(" ".join(filter(None, (step.name, subject, amount, state))))
+        return " → ".join(texts)
+
+    def kill_worker(self, call: ProposalHandle, *, has_own_workers: bool) -> None:
+        """Kill the worker in which the call waits, and follow the node to its next one. No action is in flight."""
+        self.pager.heading("3. A worker dies in the middle of a ticket")
+        worker = self._worker_process() if has_own_workers else None
+        if worker is None or call.terminal:
+            why = "it kills only workers of its own" if worker is None else "the refund is already decided"
+            with self.pager.step() as console:
+                say(console, f"The demo leaves this step out, because {why}.")
+            return
+        before = self.run.nodes["solve"]
+        worker.kill()
+        self.pager.follow(self.run, lambda state: self._has_restarted(state, before.attempt))
+        self._raise_if_failed()
+        assert call.step is not None
+        replayed = [step for step in self.run.steps("solve", call.step.item) if step.replayed]
+        answers = counted(sum(step.kind == "model" for step in replayed), "answer")
+        tools = " and ".join(step.name for step in replayed if step.kind == "tool")
+        with self.pager.step() as console:
+            say(console, f"The demo has killed {before.worker}, the process {worker.pid}, with SIGKILL.")
+            say(console, f"{call.step.item} starts again on {self.run.nodes['solve'].worker}, from its first line.")
+            say(console, f"The journal replays {answers} of the model, {tools}.")
+
+    def _worker_process(self) -> psutil.Process | None:
+        """Return the process that has written to the ledger last, if this one has started it."""
+        pid = self.shop.entries()[-1].pid
+        return next((child for child in psutil.Process().children(recursive=True) if child.pid == pid), None)
+
+    def _has_restarted(self, state: RunState, attempt: int) -> bool:
+        solve = self.run.in_state(state).nodes["solve"]
+        return state.resting or (solve.attempt > attempt and is_at_standstill(state))
+
+    def decide(self, call: ProposalHandle, user: UserVote) -> None:
+        """Get the user's vote on the call, and follow the run to its end."""
+        state = self.run.state
+        record = state.proposals[call.id]
+        with self.pager.step(f"4. A refund above ${desk.REFUND_LIMIT} needs your yes") as console:
+            assert call.step is not None
+            say(console, f'{call.step.item}: "{desk_script.TICKETS[call.step.item]}"')
+            console.print(calls_card(state, [record], min(console.width, terminal.WIDEST_CARD), user.person))
+            user.print_address()
+        user.decide(call, str(record.seen), "Pay this refund?")
+        self._run_to_end()
+        with self.pager.step() as console:
+            if call.state is ProposalState.REJECTED:
+                (refund,) = (step for step in self.run.steps("solve", call.step.item) if step.state == "rejected")
+                say(console, f"The model reads: {clean(str(refund.error), MAX_REASON_LENGTH)}")
+            say(console, f"{call.step.item}: {self.run.result('solve')[call.step.item]}")
+
+    def _run_to_end(self) -> None:
+        state = self.pager.follow(self.run, is_at_standstill)
+        # After a vote from another terminal, the kill can hit the refund. The lab then asks whether it was done.
+        for question in state.open_questions():
+            with self.pager.step() as console:
+                self._print_ledger(console)
+                console.print(terminal.question(state, question.id, state.at))
+        self.run.wait()
+
+    def _raise_if_failed(self) -> None:
+        if self.run.resting:
+            self.run.wait()
+
+    def show_books(self) -> None:
+        """Print what the shop and the model's server have seen. Neither asks the lab."""
+        writes = Counter((entry.order, entry.action) for entry in self.shop.entries())
+        requests = Counter(json.dumps(request.body) for request in self.server.asked)
+        with self.pager.step("5. Was anything done twice? The other side has kept count") as console:
+            self._print_ledger(console)
+            _print_count(console, "The shop's ledger", writes, "write")
+            _print_count(console, "The model server's bill", requests, "request")
+            say(console, f"The lab's own count, at example prices: {self.run.calls.totals}")
+
+    def _print_ledger(self, console: Console) -> None:
+        entries = self.shop.entries()
+        for order in sorted({entry.order for entry in entries}):
+            writes = [f"{entry.action} {entry.detail}" for entry in entries if entry.order == order]
+            say(console, f"{order}  {', '.join(write.strip() for write in writes)}")
+
+
+def _print_plan(console: Console, plan: Proposal) -> None:
+    waves = Dag.of().apply(plan.changeset).waves
+    graph = " → ".join(", ".join(wave) for wave in waves)
+    say(console, f"{plan.by} {'revises' if plan.in_reply_to else 'proposes'}: {graph} ({plan.reason})")
+    for request in plan.requests:
+        say(console, Text(f"{request.by} asks for changes: {request.text}", "yellow"))
+    if plan.state is ProposalState.APPLIED:
+        approving = print_ballots(console, desk.TRUST, plan.cast())
+        total = sum(desk.TRUST.values())
+        say(console, f"{approving:.1f} of {total:.1f} approve, so this plan runs as version {plan.version}.")
+
+
+def _print_count(console: Console, title: str, counts: Counter[object], noun: str) -> None:
+    repeats = counts.total() - len(counts)
+    line = f"{title}: {counted(counts.total(), noun)}, {repeats} repeated"
+    say(console, Text(line, "bold red" if repeats else "bold green"))
