@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Mapping
 
 from ..lab.lab import DEFAULT_STORE
 
 USAGE = "hexdag-lab [--store URL] COMMAND [ARGUMENTS]"
-DESCRIPTION = "Pull requests for a notebook or a running graph: agents propose, you decide."
+DESCRIPTION = (
+    "Pull requests for a living pipeline: agents and people change a running graph by vote, "
+    "and agents' tools wait for approval."
+)
+WIDTH = 79  #: columns
 
 #: every command, by task
 TASKS = {
-    "Check and improve a notebook or script": "check improve history demo experiments submit finish-study "
+    "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
+    "Review and decide": "inbox vote answer tell try pull judge trust simulate-votes",
+    "Read what has happened": "steps items conversation calls diff compare code story replay audit",
+    "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "
     "stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",
-    "Review and decide": "serve inbox vote pull try answer tell judge trust simulate-votes",
-    "Run a graph": "new run runs attach retry rerun run-stale set-result revert finish",
-    "Look back": "diff compare items calls steps conversation code story replay audit",
     "Work as an agent": "mcp study experiment inspect tool key",
     "Keep a lab running": "doctor up down standby worker",
     "Look after the store": "du prune gc compact delete export import",
 }
-#: those that everybody needs
-COMMON = frozenset({"check", "improve", "demo", "serve", "inbox", "vote", "pull", "new", "run", "runs"})
+#: those that everybody needs; with their tasks, they fill a screen of 25 rows
+COMMON = frozenset({"demo", "run", "serve", "inbox", "vote", "steps", "items", "check", "improve"})
 OPTIONS = {
     "--store URL": f"the lab's store; default: $HEXDAG_STORE, else {DEFAULT_STORE}",
     "--version": "print the version",
@@ -35,15 +40,18 @@ def overview(commands: Mapping[str, str], *, everything: bool) -> str:
         task: {name: commands[name] for name in names.split() if everything or name in COMMON}
         for task, names in TASKS.items()
     }
-    sections["Options"] = OPTIONS
-    width = max(len(name) for rows in sections.values() for name in rows) + 2
-    lines = [f"usage: {USAGE}", "", DESCRIPTION]
+    if everything:
+        sections["Options"] = OPTIONS
+    indent = max(len(name) for rows in sections.values() for name in rows) + 4
+    lines = [f"usage: {USAGE}", "", *textwrap.wrap(DESCRIPTION, WIDTH)]
     for title, rows in sections.items():
         if rows:
-            lines += ["", f"{title}:", *(f"  {name:<{width}}{text}" for name, text in rows.items())]
+            lines += ["", f"{title}:", *(_row(name, text, indent) for name, text in rows.items())]
     lines += ["", "`hexdag-lab COMMAND --help` explains a command."]
     if not everything:
-        lines.append(f"`hexdag-lab --help --all` lists all {len(commands)} commands.")
-        lines.append("`hexdag-lab history FILE` lists the versions of a file, and restores one.")
-        lines.append("Start with `hexdag-lab check notebook.ipynb`, or with `hexdag-lab demo`.")
+        lines.append(f"`hexdag-lab --help --all` lists all {len(commands)}, such as new, runs, pull and history.")
     return "\n".join(lines) + "\n"
+
+
+def _row(name: str, text: str, indent: int) -> str:
+    return textwrap.fill(text, WIDTH, initial_indent=f"  {name}".ljust(indent), subsequent_indent=" " * indent)

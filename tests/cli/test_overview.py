@@ -9,14 +9,18 @@ def listed(text):
     return re.findall(r"(?m)^  ([a-z][a-z-]*)  ", text)
 
 
-def test_the_help_shows_a_few_commands_by_task_and_check_and_improve_first(shell):
+def test_the_help_leads_with_votes_and_tools_and_has_the_checks_last(shell):
     text = shell("--help")
     assert text == shell() == shell("-h")
-    assert listed(text)[:2] == ["check", "improve"]
-    assert len(listed(text)) <= 10
-    assert "Review and decide:\n  serve" in text
+    assert text.splitlines()[2].startswith("Pull requests for a living pipeline")
+    assert listed(text) == ["demo", "run", "serve", "inbox", "vote", "steps", "items", "check", "improve"]
     assert "--help --all" in text
-    assert max(map(len, text.splitlines())) <= 100
+
+
+def test_the_help_fits_a_small_terminal(shell):
+    assert len(shell("--help").splitlines()) < 25
+    for text in (shell("--help"), shell("--help", "--all")):
+        assert max(map(len, text.splitlines())) < 80
 
 
 def test_with_all_it_lists_every_command_once(shell):
