@@ -2,7 +2,7 @@
 
 A node's output is live, so a later repair would replace the failure that the text describes. A cell with the tag
 `save-at-once` is therefore saved as it looks when it has run, and one with `save-early` after the next code cell.
-All others are saved as they look at the end.
+All others are saved as they look at the end. With `save-picture`, a card is saved as its graph, without the long diff.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ def run_and_save(file: Path) -> None:
     execute(notebook)
     notebook.metadata = metadata  # without this machine's version of Python
     drop_widgets(notebook)
+    keep_only_pictures(notebook)
     nbformat.write(notebook, file)
 
 
@@ -63,6 +64,14 @@ def drop_widgets(notebook: nbformat.NotebookNode) -> None:
             output.data.pop(WIDGET, None)
             if not any(output.data.values()):
                 cell.outputs.remove(output)
+
+
+def keep_only_pictures(notebook: nbformat.NotebookNode) -> None:
+    """A viewer shows the HTML of an output if there is any, and else its picture."""
+    for cell in notebook.cells:
+        if "save-picture" in cell.metadata.get("tags", ()):
+            for output in cell.outputs:
+                output.get("data", {}).pop("text/html", None)
 
 
 if __name__ == "__main__":

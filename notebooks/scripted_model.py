@@ -1,89 +1,125 @@
-"""Stands in for a language model in the tutorial on a research workflow. Every answer is scripted."""
+"""Stands in for a language model in the first three tutorials. Every answer is scripted, and nothing is paid."""
 
 from __future__ import annotations
 
+import os
 import re
-import threading
-from collections import Counter
-from contextlib import suppress
 from typing import Any
-from urllib.parse import urlsplit
 
-import psutil
-
-from hexdag_lab.testing.endpoint import ScriptedEndpoint
-
-UNSURE = 17  #: the paper whose relevance it gives as a word
-SLOW = 30  #: the paper that it takes its time over
+from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint, ToolCall
 
 
-class ScriptedModel:
-    """An OpenAI-compatible server on this machine. `readings` counts how often it was sent each paper."""
-
-    def __init__(self) -> None:
-        self.readings = Counter[int]()
-        self._is_reading, self._may_answer = threading.Event(), threading.Event()
-        self._may_answer.set()
-        self._endpoint = ScriptedEndpoint(self._answer)
-        self.url = self._endpoint.url
-
-    def slow_down(self) -> None:
-        """Keep the answer about one paper back until `go_on`, so that there is time to kill a worker."""
-        self._may_answer.clear()
-
-    def wait_until_slow(self) -> None:
-        """Wait until it has been sent that paper."""
-        if not self._is_reading.wait(120):
-            raise TimeoutError(f"nobody has sent paper {SLOW}")
-
-    def kill_callers(self) -> None:
-        """Kill the lab's workers that are connected to this server."""
-        port = urlsplit(self.url).port
-        for process in psutil.Process().children(recursive=True):
-            with suppress(psutil.Error):  # it has just ended
-                if any(one.raddr and one.raddr.port == port for one in process.net_connections()):
-                    process.kill()
-
-    def go_on(self) -> None:
-        self._may_answer.set()
-
-    def close(self) -> None:
-        self.go_on()
-        self._endpoint.close()
-
-    def _answer(self, prompt: str) -> Any:
-        if "Find what the research has missed" in prompt:
-            return _proposal(prompt)
-        if "Keep the report sound" in prompt:
-            return {"reason": "it makes the report more reliable", "decision": "approve"}
-        if "Keep the cost low" in prompt:
-            return _thrifty_vote(prompt)
-        if paper := re.search(r"Paper (\d+)\.", prompt):
-            return self._note(int(paper[1]))
-        if "Plan a study" in prompt:
-            return "When do weighted votes beat a plain majority?"
-        if "Look deeper" in prompt:
-            return "Voters who share a model err alike, and should count as one."
-        return "Weights help, but the papers disagree about voters who err alike."
-
-    def _note(self, number: int) -> str:
-        self.readings[number] += 1
-        if number == SLOW:
-            self._is_reading.set()
-            self._may_answer.wait(120)
-        relevance = "high" if number == UNSURE else "0.8"
-        return f"Weights help in setting {number}.\nRelevance: {relevance}"
+def start(script: Script) -> ScriptedEndpoint:
+    """Start an OpenAI-compatible server on this machine, and point the clients of this kernel and its workers at it."""
+    server = ScriptedEndpoint(script)
+    os.environ["OPENAI_BASE_URL"] = server.url
+    os.environ["OPENAI_API_KEY"] = "none"
+    return server
 
 
-def _proposal(prompt: str) -> dict[str, Any]:
-    if "the papers disagree" not in prompt:
-        return {"reason": "the findings are clear", "steps": []}
-    add = {"do": "add deep_analysis", "name": "new1", "after": ["research"], "params": {"angle": "correlated voters"}}
-    link = {"do": "add_edge", "up": "new1", "down": "report"}
-    return {"reason": "the papers disagree about voters who err alike", "steps": [add, link]}
+# -- An agent with tools
 
 
-def _thrifty_vote(prompt: str) -> dict[str, str]:
-    if "deep_analysis_1" in prompt:
-        return {"reason": "it costs too much for what it adds", "decision": "reject"}
-    return {"reason": "it is needed", "decision": "approve"}
+def help_desk(prompt: str) -> Any:
+    """Play the agent, which refunds whatever is asked for, and the reviewer."""
+    if "Approve refunds only" in prompt:
+        return _review_refund(prompt)
+    order = _find(r"\b([A-Z]-\d+)\b", prompt)
+    if "status:" not in prompt:
+        return ToolCall("find_order", {"order": order})
+    if "status: on its way" in prompt:
+        return "Your order is on its way, and should arrive this week."
+    if "was rejected" in prompt:
+        return "I am sorry, but we cannot refund this order."
+    price = int(_find(r"price: \$(\d+)", prompt))
+    if "Refunded" in prompt:
+        return f"I am sorry about that. We have refunded ${price}."
+    return ToolCall("refund", {"order": order, "amount": price})
+
+
+def _review_refund(prompt: str) -> dict[str, str]:
+    if "I dropped" in prompt:
+        return {"reason": "the customer caused the damage", "decision": "reject"}
+    return {"reason": "the goods arrived damaged", "decision": "approve"}
+
+
+# -- Many documents
+
+
+def invoice_reader(prompt: str) -> dict[str, str]:
+    """Copy the total as it is written. Take a collection agency for the supplier, unless the prompt warns of it."""
+    supplier = _find(r"From: (.+)", prompt)
+    if "Collected by:" in prompt and "not a collection agency" not in prompt:
+        supplier = _find(r"Collected by: (.+)", prompt)
+    return {"supplier": supplier, "total": _find(r"Total: (.+)", prompt)}
+
+
+# -- From a goal
+
+
+def research_team(prompt: str) -> Any:
+    """Play the planner, the reviewer, and the model that the catalog's functions call."""
+    if prompt.startswith("Sum up"):
+        return _find(r"\n(.+?\.)", prompt)
+    if prompt.startswith("Write a report"):
+        return _write_report(prompt)
+    if prompt.startswith("List the prices"):
+        return "Calora $7,900, Aerwarm $9,800, Borealis $11,200"
+    if "Insist on sources" in prompt:
+        return _review_plan(prompt)
+    return _plan(prompt)
+
+
+def _write_report(prompt: str) -> str:
+    verdict = "Borealis is the quietest, and Calora is the cheapest."
+    if "at most 20 words" in prompt:
+        return verdict
+    notes = prompt.splitlines()[1:]
+    return "\n".join([*notes, verdict])
+
+
+def _review_plan(prompt: str) -> dict[str, str]:
+    if "write(notes from makers)" in prompt:
+        return {"reason": "nothing reads the makers' own pages", "decision": "request_changes"}
+    return {"reason": "the report rests on sources", "decision": "approve"}
+
+
+def _plan(prompt: str) -> dict[str, Any]:
+    if "Shorten the report" in prompt:
+        return _shorten(prompt)
+    if "is down" in prompt:
+        steps = [
+            _add("read_archive", "new1", makers="makers"),
+            {"do": "set_input", "name": "summarize_1", "param": "pages", "source": "new1"},
+            {"do": "remove_node", "name": "read_site_1"},
+        ]
+        return {"reason": "Calora's site is down, so I will read the archived pages", "steps": steps}
+    if "Changes are requested" not in prompt:
+        return {"reason": "I will write a report about these names", "steps": [_add("write", "new1", notes="makers")]}
+    steps = [
+        _add("read_site", "new1", makers="makers"),
+        _add("summarize", "new2", pages="new1"),
+        _add("write", "new3", notes="new2"),
+    ]
+    if "Changes are requested by dana" not in prompt:
+        return {"reason": "each maker's page is now read and summed up first", "steps": steps}
+    steps.append(_add("list_prices", "new4", notes="new2"))
+    return {"reason": "a further step lists the prices", "steps": steps}
+
+
+def _shorten(prompt: str) -> dict[str, Any]:
+    if "0 nodes" in prompt:
+        return {"reason": "there is no report, because no plan was approved", "steps": []}
+    step = {"do": "set_param", "name": "write_1", "param": "words", "value": 20}
+    return {"reason": "twenty words are enough for the verdict", "steps": [step]}
+
+
+def _add(operation: str, name: str, **inputs: str) -> dict[str, Any]:
+    return {"do": f"add {operation}", "name": name, "inputs": inputs}
+
+
+def _find(pattern: str, text: str) -> str:
+    found = re.search(pattern, text)
+    if found is None:
+        raise ValueError(f"the script has no answer to this prompt, which lacks {pattern}")
+    return found[1]
