@@ -41,6 +41,7 @@ BUDGET = 1  #: dollars
 WORKERS = 2  #: one to kill, and one to take over
 CANCEL_SECONDS = 5.0
 MAX_REASON_LENGTH = 200
+KILL_ROWS = 6  #: a heading and the waves, so that the pause comes before the kill
 
 
 def run_demo(options: argparse.Namespace) -> None:
@@ -176,6 +177,7 @@ class DeskDemo:
 
     def kill_worker(self, call: ProposalHandle, *, has_own_workers: bool) -> None:
         """Kill the worker in which the call waits, and follow the node to its next one. No action is in flight."""
+        self.pager.make_room(KILL_ROWS)
         self.pager.heading("3. A worker dies in the middle of a ticket")
         worker = self._worker_process() if has_own_workers else None
         if worker is None or call.terminal:
