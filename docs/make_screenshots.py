@@ -25,7 +25,7 @@ import hexdag_lab as hx
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
-from tests.docs import readme_example
+from tests.docs import readme_picture
 
 IMAGES = Path(__file__).parent / "images"
 THE_IDEA = Path(__file__).parents[1] / "notebooks" / "the_idea.py"
@@ -177,15 +177,15 @@ def run_all(page: Page) -> None:
 
 
 def shoot_research(browser: Browser) -> None:
-    """The README's cell, while the scout's proposal waits for Dana. The answers are scripted."""
+    """The README's picture, while the scout's proposal waits for Dana. The answers are scripted."""
 
     def run_cell() -> hx.Lab:
         shell = InteractiveShell.instance()
-        shell.run_cell(readme_example.CELL, store_history=True).raise_error()
+        shell.run_cell(readme_picture.CELL, store_history=True).raise_error()
         return shell.user_ns["lab"]
 
     with (
-        ScriptedEndpoint(readme_example.answer) as endpoint,
+        ScriptedEndpoint(readme_picture.answer) as endpoint,
         patch.dict(os.environ, OPENAI_BASE_URL=endpoint.url, OPENAI_API_KEY="none", LOGNAME="dana"),
         run_cell() as lab,
         closing(Serving(lab, {"t": "dana"})) as serving,
