@@ -350,7 +350,9 @@ class Run:
             >>> for proposal in run.wait_for_inbox():
             ...     proposal.vote(lab.owner.id, "approve")
         """
-        wait_for_standstill = partial(wait, self.feed, is_at_standstill, timeout, stuck=lambda _: "")
+        wait_for_standstill = partial(
+            wait, self.feed, is_at_standstill, timeout, stuck=lambda _: "", mentions_rejections=False
+        )
         wait_for_standstill()
         if self._rerun_deferred():
             wait_for_standstill()

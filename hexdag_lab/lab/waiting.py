@@ -58,6 +58,7 @@ def wait(
     *,
     enough: Callable[[RunState], bool] = lambda _: False,
     proposal: str = "",
+    mentions_rejections: bool = True,
 ) -> RunState:
     """The first state for which `met` holds. TimeoutError after `timeout` seconds, which says whose votes are missing.
 
@@ -75,7 +76,8 @@ def wait(
             if time.monotonic() >= give_up:
                 parts = (f"still waiting after {timeout:g} s", f"run {feed.state.run} continues", *votes.describe())
                 raise TimeoutError("; ".join(parts))
-            votes.mention_rejections()
+            if mentions_rejections:
+                votes.mention_rejections()
             if guarded and (people := stuck(state := feed.state)):
                 if enough(state):
                     return state

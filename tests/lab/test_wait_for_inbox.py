@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.waiting import POLL_INTERVAL
 from tests.lab import gates
 from tests.lab.conftest import held, load, report, until
 
@@ -101,6 +102,22 @@ def test_it_waits_for_an_agent_that_votes(lab: hx.Lab, dag: hx.Dag, answer: Call
     proposal.vote("dana", "approve")
     assert run.wait_for_inbox(PATIENCE) == []
     assert run.nodes["report"].state == "SUCCEEDED"
+
+
+def test_it_prints_nothing_about_a_rejection_that_does_not_decide(
+    lab: hx.Lab, slow_dag: hx.Dag, capsys: pytest.CaptureFixture[str]
+) -> None:
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    lab.add_agent(hx.Agent("critic", vote=lambda context: False))
+    run = lab.start(slow_dag, policy=hx.HumanApproval())
+    proposal = run.propose(hx.Changeset.on(run.dag).add_node(report), by="scout")
+    until(lambda: proposal.tally.ballots)
+    with pytest.raises(TimeoutError):
+        run.wait_for_inbox(2 * POLL_INTERVAL)
+    assert capsys.readouterr().err == ""
+    with pytest.raises(TimeoutError):
+        run.wait(10 * POLL_INTERVAL)
+    assert "does not decide" in capsys.readouterr().err
 
 
 def test_it_does_not_wait_for_an_agent_that_the_lab_cannot_ask(lab: hx.Lab, dag: hx.Dag) -> None:
