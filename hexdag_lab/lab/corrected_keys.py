@@ -41,14 +41,15 @@ def with_corrected_keys(state: RunState, change: Changeset, shipping: Shipping) 
 
 
 def awaits_retry(state: RunState, new: NodeSpec) -> bool:
-    """Whether a node that calls a model has failed, and only what it uses has changed since.
+    """Whether a node has failed after its provider refused its last call, and only what it uses has changed since.
 
     A key is corrected in several cells, and until the last of them the client has the old one."""
     stored = state.dag.nodes[new.name]
     if state.nodes[new.name].state is not NodeState.FAILED or new.but(code=stored.code).digest != stored.digest:
         return False
-    has_called = any(entry.source.node == new.name for entry in state.ledger.entries.values())
-    return has_called and stored.code.own == new.code.own
+    calls = (entry for entry in state.ledger.entries.values() if entry.source.node == new.name)
+    last = max(calls, key=lambda entry: entry.seq, default=None)
+    return last is not None and last.receipt.is_transient and stored.code.own == new.code.own
 
 
 def with_held_code(state: RunState, change: Changeset, held: Iterable[NodeSpec], shipping: Shipping) -> Changeset:

@@ -152,3 +152,19 @@ def test_a_live_notebook_waits_with_a_corrected_key_until_its_client_has_it(note
     notebook.cell("results = run.wait(30)")
     assert len(notebook.get("results")["solve"]) == 12
     assert not run.stale
+
+
+@pytest.mark.slow
+def test_a_live_node_whose_calls_were_answered_starts_again_when_a_constant_is_mended(notebook, model):
+    first_letter = """
+@hx.node
+async def letter():
+    return (await agent.run('hello')).output[INDEX]
+"""
+    notebook.open().cells(IMPORTS, "KEY = 'right'", AGENT.format(model.url), "INDEX = 10**6", first_letter)
+    with pytest.raises(hx.RunFailed, match="IndexError"):
+        notebook.get("run").wait(30)
+    notebook.cell("INDEX = 0")
+    notebook.cell("results = run.wait(30)")
+    assert len(notebook.get("results")["letter"]) == 1
+    assert len(model.asked) == 1
