@@ -183,7 +183,7 @@ class LLMAgent(Agent):
         output: How the schema of the answer is sent; see `Endpoint`.
         answer_tokens: The longest answer, including the model's reasoning. Defaults to 4,000, and in a study to 25,000.
         context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
-            Above 250,000, it also raises the limit for the inputs of a node.
+            Above 250,000, it also raises the limit for the tables that a node gets.
         temperature: The sampling temperature. None leaves it to the model.
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.

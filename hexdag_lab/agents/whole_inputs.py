@@ -32,7 +32,7 @@ class WholeInputs:
         abridged: A sentence for each of those.
 
     Raises:
-        ContextFull: If a value is too large for any model, or for the reader's.
+        ContextFull: If a value is too large for any model.
     """
 
     def __init__(self, values: Mapping[str, Any], *, reader: Mind | None = None) -> None:
@@ -53,7 +53,7 @@ class WholeInputs:
         return sum(len(whole.text) for whole in self._texts.values())
 
     def _fit(self, reader: Mind) -> None:
-        """Abridge the longest tables until the rest fits. A text has no summary, so it is refused."""
+        """Abridge the longest tables until the rest fits. A text has no summary, so the server decides on it."""
         windows = [context_window(each.url or each.host, each.name) for each in reader.endpoints]
         room = max(MAX_UNASKED, CHARACTERS_PER_TOKEN * max(reader.context_tokens, *windows))
         needed = self._size() // CHARACTERS_PER_TOKEN + 1
@@ -61,9 +61,6 @@ class WholeInputs:
         for name in sorted(self._texts, key=lambda name: -len(self._texts[name].text)):
             if self._size() > room and _has_shape(self._values[name]):
                 self._abridge(name, fix)
-        if self._size() > room:
-            text = f"a prompt of {room:,} characters has no room for {self._long_ones()}"
-            raise ContextFull(CallOutcome.REFUSED, f"{text}; {fix}")
 
     def _abridge(self, name: str, fix: str) -> None:
         value = self._values[name]

@@ -262,10 +262,17 @@ def test_a_huge_table_is_sent_as_it_prints_with_a_warning(room: Room, serve: Ser
     assert len(endpoint.asked[0].prompt) < 1000
 
 
-def test_a_huge_text_is_refused_unless_the_model_reads_that_much():
+def test_a_huge_text_is_sent_whole_also_if_the_context_of_the_model_is_unknown():
     book = {"book": "word " * 240_000}
     unknown = (hx.Endpoint("scripted", "http://127.0.0.1:1/v1"),)
-    with pytest.raises(ContextFull, match=r"book \(1,200,000 characters\).*context_tokens=300001"):
-        WholeInputs(book, reader=Mind(unknown))
-    for reader in (Mind(unknown, context_tokens=300001), Mind((hx.Endpoint("openai:gpt-4.1"),))):
-        assert book["book"] in WholeInputs(book, reader=reader).text
+    assert book["book"] in WholeInputs(book, reader=Mind(unknown)).text
+
+
+def test_a_huge_table_is_sent_whole_only_if_the_model_reads_that_much():
+    import numpy as np
+
+    table = {"table": np.arange(200_000)}
+    unknown = (hx.Endpoint("scripted", "http://127.0.0.1:1/v1"),)
+    assert WholeInputs(table, reader=Mind(unknown)).abridged
+    for reader in (Mind(unknown, context_tokens=500_000), Mind((hx.Endpoint("openai:gpt-4.1"),))):
+        assert not WholeInputs(table, reader=reader).abridged
