@@ -6,7 +6,7 @@ import argparse
 import json
 import sys
 import tempfile
-from collections import Counter
+from collections.abc import Hashable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -72,7 +72,7 @@ def run_demo(options: argparse.Namespace) -> None:
         demo.show_books()
 
         with pager.step():
-            _say_what_is_next(options, call, console, has_dashboard=bool(address))
+            _say_what_is_next(options.store, run, console, has_dashboard=bool(address))
         if dashboard is not None and address:
             with suppress(KeyboardInterrupt):
                 offer_dashboard(dashboard, address, console, stays=bool(options.serve))
@@ -111,20 +111,13 @@ def _cancel_if_unfinished(run: Run) -> None:
             run.cancel(reason="the demo has ended").wait(CANCEL_SECONDS)
 
 
-def _say_what_is_next(
-    options: argparse.Namespace, call: ProposalHandle, console: Console, *, has_dashboard: bool
-) -> None:
-    assert call.step is not None
+def _say_what_is_next(store: str, run: Run, console: Console, *, has_dashboard: bool) -> None:
     command = program("hexdag-lab")
-    run_id = call.id.partition("/")[0]
-    console.print(f"\nTo read a case: {command} conversation {run_id} solve --item {call.step.item}", soft_wrap=True)
-    console.print(f"The code: {_short_path(desk.__file__)}", soft_wrap=True)
+    console.print(f"\nThe code: {desk.__file__.removeprefix(f'{Path.cwd()}/')}", soft_wrap=True)
+    if not store.startswith("memory:"):
+        console.print(f"To read a case: {command} conversation {run.id} solve --item T4", soft_wrap=True)
     console.print(f"More demos: {command} demo research, or demo notebook", soft_wrap=True)
-    say_where_the_lab_is(options.store, console, has_dashboard=has_dashboard)
-
-
-def _short_path(file: str) -> str:
-    return file.removeprefix(f"{Path.cwd()}/")
+    say_where_the_lab_is(store, console, has_dashboard=has_dashboard)
 
 
 @dataclass(frozen=True)
@@ -166,7 +159,7 @@ class DeskDemo:
         return call
 
     def _tool_calls_of(self, ticket: str) -> str:
-        texts = []
+        texts: list[str] = []
         for step in self.run.steps("solve", ticket):
             if step.kind == "tool":
                 subject = step.arguments["order"] if not texts else ""
@@ -239,8 +232,8 @@ class DeskDemo:
 
     def show_books(self) -> None:
         """Print what the shop and the model's server have seen. Neither asks the lab."""
-        writes = Counter((entry.order, entry.action) for entry in self.shop.entries())
-        requests = Counter(json.dumps(request.body) for request in self.server.asked)
+        writes = [(entry.order, entry.action) for entry in self.shop.entries()]
+        requests = [json.dumps(request.body) for request in self.server.asked]
         with self.pager.step("5. Was anything done twice? The other side has kept count") as console:
             self._print_ledger(console)
             _print_count(console, "The shop's ledger", writes, "write")
@@ -266,7 +259,7 @@ def _print_plan(console: Console, plan: Proposal) -> None:
         say(console, f"{approving:.1f} of {total:.1f} approve, so this plan runs as version {plan.version}.")
 
 
-def _print_count(console: Console, title: str, counts: Counter[object], noun: str) -> None:
-    repeats = counts.total() - len(counts)
-    line = f"{title}: {counted(counts.total(), noun)}, {repeats} repeated"
+def _print_count(console: Console, title: str, records: Sequence[Hashable], noun: str) -> None:
+    repeats = len(records) - len(set(records))
+    line = f"{title}: {counted(len(records), noun)}, {repeats} repeated"
     say(console, Text(line, "bold red" if repeats else "bold green"))

@@ -26,7 +26,9 @@ def program(name: str) -> str:
 
 def say_where_the_lab_is(store: str, console: Console, *, has_dashboard: bool) -> None:
     """Say how to look at the demo's run later."""
-    if not has_dashboard and not store.startswith("memory:"):
+    if store.startswith("memory:"):
+        return  # it ends with this process
+    if not has_dashboard:
         console.print(f"To see all this in the dashboard: {program('hexdag-lab')} serve", soft_wrap=True)
     if store != DEFAULT_STORE:
         console.print(f"Its lab is in {where(store)}; pass that to other commands as --store.", soft_wrap=True)

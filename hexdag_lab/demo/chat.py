@@ -65,6 +65,6 @@ async def complete(
     return message
 
 
-def _schema_of(tool: Callable[..., Any]) -> dict[str, Any]:
+def _schema_of(tool: Any) -> dict[str, Any]:
     function = {"name": tool.__name__, "description": tool.__doc__, "parameters": TypeAdapter(tool).json_schema()}
     return {"type": "function", "function": function}
