@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from ..agents.model_config import Endpoint
-from ..core.base.errors import HexdagError
+from ..core.base.errors import HexdagError, LabInUse
 from ..core.base.wording import counted
 from ..core.dag.dag import Dag
 from ..core.machine.state import RunState
@@ -86,15 +86,18 @@ def _open_shop(stack: ExitStack) -> Shop:
 
 
 def _open_lab(options: argparse.Namespace) -> Lab:
-    return Lab(
-        pool=options.pool,
-        store=options.store,
-        workers=WORKERS,
-        leader=True,
-        owner=options.owner,
-        catalog=desk.CATALOG,
-        models=Models(prices=desk_script.PRICES),
-    )
+    try:
+        return Lab(
+            pool=options.pool,
+            store=options.store,
+            workers=WORKERS,
+            leader=True,
+            owner=options.owner,
+            catalog=desk.CATALOG,
+            models=Models(prices=desk_script.PRICES),
+        )
+    except LabInUse:  # its own advice is for Python
+        raise LabInUse("another process leads this lab; end it, or start the demo in another folder") from None
 
 
 def _start_run(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | None) -> Run:
@@ -208,6 +211,8 @@ class DeskDemo:
             assert call.step is not None
             say(console, f'{call.step.item}: "{desk_script.TICKETS[call.step.item]}"')
             console.print(calls_card(state, [record], min(console.width, terminal.WIDEST_CARD), user.person))
+            if call.earlier_run:
+                say(console, "That was an earlier demo, with a shop of its own.")
             user.print_address()
         user.decide(call, str(record.seen), "Pay this refund?")
         self._run_to_end()

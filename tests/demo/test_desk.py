@@ -103,6 +103,7 @@ def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell):
         assert "leaves this step out" in text
         assert "approves for you" in text
         assert "10 writes, 0 repeated" in text
+    assert "That was an earlier demo" in text
     with reader(shell) as lab:
         assert [step.approved_by for step in lab.open_run("show").actions if step.approved_by] == [("dana",)]
     (command,) = re.findall(r"To read a case: \S+ (.*)", text)
@@ -138,7 +139,7 @@ def test_ctrl_c_leaves_nothing_to_decide_and_the_next_demo_is_rejected_on_a_smal
     shell.environment["COLUMNS"] = "80"
     first = shell.on_terminal(*INLINE, "--no-serve", lines=25)
     read_on(first, QUESTION)
-    assert "another process leads this lab" in shell(*INLINE, code=2)
+    assert "start the demo in another folder" in shell(*INLINE, code=2)
     first.child.send_signal(signal.SIGINT)
     assert first.end() == 130
     assert "Traceback" not in first.shown
