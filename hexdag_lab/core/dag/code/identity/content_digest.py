@@ -282,7 +282,7 @@ def _home(root: Any) -> str:
 
     An installed package counts if the function's module uses hexdag_lab: it is the user's pipeline, not a library."""
     module = module_of(root)
-    if module.startswith((FILE_NODES, _DEMO_NODES)):  # they reach most of this package, which would take minutes to hash
+    if module.startswith((FILE_NODES, _DEMO_NODES)):  # they reach most of this package, which takes minutes to hash
         return ""
     counts_as_own = is_own(module) or _uses_hexdag_lab(getattr(root, "__globals__", {}))
     return package_of(module) if counts_as_own else ""
