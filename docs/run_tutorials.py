@@ -2,11 +2,15 @@
 
 A node's output is live, so a later repair would replace the failure that the text describes. A cell with the tag
 `save-at-once` is therefore saved as it looks when it has run, and one with `save-early` after the next code cell.
-All others are saved as they look at the end. With `save-picture`, a card is saved as its graph, without the long diff.
+All others are saved as they look at the end.
+
+Two tags keep a saved cell short: with `save-picture`, a card is saved as its graph, and with `save-first`, a cell keeps
+only its first output.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 from copy import deepcopy
 from pathlib import Path
@@ -16,6 +20,7 @@ from nbclient import NotebookClient
 
 NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
 WIDGET = "application/vnd.jupyter.widget-view+json"
+SCRIPT = re.compile(r"<script\b.*?</script>", re.DOTALL)
 
 
 def main() -> None:
@@ -34,7 +39,7 @@ def run_and_save(file: Path) -> None:
     execute(notebook)
     notebook.metadata = metadata  # without this machine's version of Python
     drop_widgets(notebook)
-    keep_only_pictures(notebook)
+    shorten_tagged_cells(notebook)
     nbformat.write(notebook, file)
 
 
@@ -56,22 +61,26 @@ def execute(notebook: nbformat.NotebookNode) -> None:
 
 
 def drop_widgets(notebook: nbformat.NotebookNode) -> None:
-    """A widget needs its kernel. A reader gets the HTML beside it, and nothing of a progress bar."""
+    """A widget needs its kernel. A reader gets the HTML beside it, without scripts, and nothing of a progress bar."""
     for cell in notebook.cells:
         for output in list(cell.get("outputs", ())):
             if "data" not in output:
                 continue
             output.data.pop(WIDGET, None)
+            if "text/html" in output.data:
+                output.data["text/html"] = SCRIPT.sub("", output.data["text/html"])
             if not any(output.data.values()):
                 cell.outputs.remove(output)
 
 
-def keep_only_pictures(notebook: nbformat.NotebookNode) -> None:
-    """A viewer shows the HTML of an output if there is any, and else its picture."""
+def shorten_tagged_cells(notebook: nbformat.NotebookNode) -> None:
     for cell in notebook.cells:
-        if "save-picture" in cell.metadata.get("tags", ()):
+        tags = cell.metadata.get("tags", ())
+        if "save-first" in tags:
+            del cell.outputs[1:]
+        if "save-picture" in tags:
             for output in cell.outputs:
-                output.get("data", {}).pop("text/html", None)
+                output.get("data", {}).pop("text/html", None)  # a viewer would prefer it to the picture
 
 
 if __name__ == "__main__":

@@ -330,12 +330,37 @@ def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutoria
     play("def error_map").locator("[data-mime-type='image/png']").wait_for()
     play("times run").get_by_text("'features': 1, 'load': 1").last.wait_for()
     play("run.diff").get_by_text("RandomForestRegressor").first.wait_for()
-    card = play("scout.suggest").locator("[data-widget=ProposalCard]")
+    card = play('by="scout"').locator("[data-widget=ProposalCard]")
     card.get_by_text("the model ignores the coast").first.wait_for()
     card.get_by_text("trust 0.30").wait_for()
     card.get_by_role("button", name="Approve").click()
     run.get_by_text("6 of 6 done").wait_for()
     play("proposal.vote").get_by_text("APPLIED with 0.72").last.wait_for()
+    assert pages.foreign() == []
+    assert pages.errors == []
+
+
+def test_a_reader_rejects_a_refund_in_the_first_tutorial(open_notebook: Any, pages: Pages, tmp_path: Path) -> None:
+    (tmp_path / "scripted_model.py").symlink_to(NOTEBOOKS / "scripted_model.py")
+    tutorial = json.loads((NOTEBOOKS / "01_an_agent_with_tools.ipynb").read_text())["cells"]
+    cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
+    page = open_notebook(*cells)
+    shown = page.locator(".jp-Notebook .jp-Cell")
+    card_cell = cells.index('calls["T2"]')
+
+    for number in range(card_cell + 1):
+        run_cell(page, number)
+    card = shown.nth(card_cell).locator(".jp-OutputArea")
+    card.get_by_role("button", name="Reject").wait_for(timeout=120_000)
+    card.get_by_role("textbox").fill("it was dropped")
+    card.get_by_role("button", name="Reject").click()
+    card.get_by_role("button", name="Reject").wait_for(state="hidden")
+
+    for number in range(card_cell + 1, len(cells) - 1):
+        run_cell(page, number)
+    outputs = page.locator(".jp-OutputArea-output")
+    outputs.get_by_text(re.compile(r"dana said no: it was\s+dropped")).last.wait_for(timeout=60_000)
+    outputs.get_by_text("A-17 $40 C-9 $240 E-5 $180").wait_for(timeout=120_000)
     assert pages.foreign() == []
     assert pages.errors == []
 

@@ -1,6 +1,7 @@
 """Tutorials say the same to a reader who takes her time: between two cells, all that can go on by itself has ended.
 
 `make notebooks` runs them without any pause, and compares the same outputs.
+It also presses no button, as a reader may.
 """
 
 import json
@@ -13,7 +14,7 @@ from tests.depth import first_or_all
 from .kernels import Kernel
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
-TUTORIALS = ["06_a_living_graph", "10_versions_and_drafts", "11_failures_and_clusters"]
+TUTORIALS = ["06_a_living_graph", "02_many_documents", "10_versions_and_drafts", "11_failures_and_clusters"]
 READING = """
 import time as _time
 from hexdag_lab.core.dag.followers import followers as _followers
@@ -32,10 +33,16 @@ while any(_moves(_lab.feed(_run).state) for _lab in _labs() for _run in _lab.unf
 
 @pytest.fixture
 def kernel(tmp_path):
-    (tmp_path / "data").symlink_to(NOTEBOOKS / "data")
+    for name in ("data", "made_up.py", "scripted_model.py"):
+        (tmp_path / name).symlink_to(NOTEBOOKS / name)
     made = Kernel(tmp_path)
     yield made
     made.close()
+
+
+def code_cells(name):
+    cells = json.loads((NOTEBOOKS / f"{name}.ipynb").read_text("utf-8"))["cells"]
+    return [cell for cell in cells if cell["cell_type"] == "code"]
 
 
 def committed(cell):
@@ -50,11 +57,36 @@ def committed(cell):
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", first_or_all(TUTORIALS))
 def test_a_tutorial_says_the_same_to_a_reader_who_takes_her_time(kernel, name):
-    cells = json.loads((NOTEBOOKS / f"{name}.ipynb").read_text("utf-8"))["cells"]
-    for cell in [cell for cell in cells if cell["cell_type"] == "code"]:
+    for cell in code_cells(name):
         source = "".join(cell["source"])
         ran = kernel.run(source)
         if "nbval-ignore-output" not in cell["metadata"].get("tags", ()):
             shown = [ran.shown["text/plain"]] if ran.shown else []
             assert (ran.text, shown) == committed(cell), source
         kernel.run(READING)
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    ("name", "choice", "expected"),
+    first_or_all(
+        [
+            ("03_from_a_goal", "reject", "--- write_1\nno result"),
+            ("03_from_a_goal", "approve", "--- write_1\nBorealis is the quietest"),
+            ("01_an_agent_with_tools", "approve", "A-17 $40\nB-4 $900\nC-9 $240\nE-5 $180\n"),
+            ("01_an_agent_with_tools", "reject", "A-17 $40\nC-9 $240\nE-5 $180\n"),
+        ]
+    ),
+)
+def test_a_tutorial_goes_on_after_the_reader_has_decided_each_card(kernel, name, choice, expected):
+    printed = ""
+    for cell in code_cells(name):
+        source = "".join(cell["source"])
+        printed += kernel.run(source).text
+        _, shown = committed(cell)
+        if any(text.startswith("<Proposal") for text in shown):
+            kernel.run(f"_card = {source.splitlines()[-1]}")
+            kernel.run(f"if not _card.terminal: _card.vote('dana', {choice!r})")
+    assert expected in printed

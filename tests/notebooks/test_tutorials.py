@@ -1,7 +1,8 @@
-"""A tutorial names the extra that it needs, and its saved outputs tell nothing of the machine that made them."""
+"""A tutorial names the extra that it needs, and does not read like a test. Its saved outputs need no kernel."""
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import sys
@@ -21,10 +22,19 @@ INSTALL = "pip install '.[tutorials]'"
 OWN_EXTRAS = re.compile(r"hexdag_lab\.(llm|mcp)\b|from hexdag_lab import .*\b(llm|mcp)\b|\bhx\.LLMAgent\b")
 IMPORTED = re.compile(r"^\s*(?:from (\w+)[\w.]* import |import (\w+))", re.MULTILINE)
 LOCAL_PATH = re.compile(r"(?<![\w.:/+])/(?:tmp|home|root|Users|var|usr|opt|work)/\S*|site-packages/")
+TRUTH_VALUE = re.compile(r"(?<![=\w])(?:True|False)\b")  #: but not a field, as in keep=True
 
 
 def cells_of(tutorial: Path) -> list[dict[str, Any]]:
     return list(json.loads(tutorial.read_text("utf-8"))["cells"])
+
+
+def code_of(tutorial: Path) -> str:
+    return "\n".join("".join(cell["source"]) for cell in cells_of(tutorial) if cell["cell_type"] == "code")
+
+
+def outputs_of(tutorial: Path) -> list[dict[str, Any]]:
+    return [output for cell in cells_of(tutorial) for output in cell.get("outputs", ())]
 
 
 @pytest.fixture(scope="module")
@@ -49,8 +59,7 @@ def test_a_tutorial_names_its_extra_before_its_first_import_if_it_needs_one(
     cells = cells_of(tutorial)
     first = [cell["cell_type"] for cell in cells].index("code")
     introduction = "".join(line for cell in cells[:first] for line in cell["source"])
-    code = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "code")
-    assert (INSTALL in introduction) == needs_extra(code, plain_modules)
+    assert (INSTALL in introduction) == needs_extra(code_of(tutorial), plain_modules)
 
 
 @pytest.mark.parametrize(
@@ -68,6 +77,55 @@ def test_the_need_of_an_extra_is_noticed(code: str, is_needed: bool, plain_modul
 
 @pytest.mark.parametrize("tutorial", TUTORIALS, ids=lambda path: path.stem)
 def test_no_saved_output_has_a_path_of_the_machine_that_ran_it(tutorial: Path) -> None:
-    outputs = [output for cell in cells_of(tutorial) for output in cell.get("outputs", ())]
+    outputs = outputs_of(tutorial)
     assert outputs
     assert LOCAL_PATH.findall(json.dumps(outputs)) == []
+
+
+def habits_of_tests(code: str) -> list[str]:
+    """Return the first line of each polling loop and each assertion."""
+    found = [node for node in ast.walk(ast.parse(code)) if polls(node) or isinstance(node, ast.Assert)]
+    return [ast.unparse(node).splitlines()[0] for node in found]
+
+
+def polls(node: ast.AST) -> bool:
+    """Whether it is a loop that sleeps or spins. One that yields is a node, whose sleep stands in for work."""
+    if not isinstance(node, ast.While | ast.For):
+        return False
+    if any(isinstance(part, ast.Yield) for part in ast.walk(node)):
+        return False
+    return "sleep(" in ast.unparse(node) or isinstance(node.body[0], ast.Pass)
+
+
+@pytest.mark.parametrize("tutorial", TUTORIALS, ids=lambda path: path.stem)
+def test_a_tutorial_neither_polls_nor_asserts(tutorial: Path) -> None:
+    assert habits_of_tests(code_of(tutorial)) == []
+
+
+@pytest.mark.parametrize(
+    ("code", "is_found"),
+    [
+        ("while not run.inbox():\n    time.sleep(0.1)", True),
+        ("while not run.inbox():\n    pass", True),
+        ("for _ in range(9):\n    if run.inbox():\n        break\n    await asyncio.sleep(1)", True),
+        ("assert run.wait()", True),
+        ("while message.tool_calls:\n    message = ask()", False),
+        ("def train():\n    for epoch in range(9):\n        time.sleep(1)\n        yield epoch", False),
+    ],
+)
+def test_polling_and_assertions_are_noticed(code: str, is_found: bool) -> None:
+    assert bool(habits_of_tests(code)) == is_found
+
+
+@pytest.mark.parametrize("tutorial", TUTORIALS, ids=lambda path: path.stem)
+def test_a_tutorial_prints_what_has_happened_and_not_whether_a_claim_is_true(tutorial: Path) -> None:
+    printed = [output for output in outputs_of(tutorial) if output["output_type"] in ("stream", "execute_result")]
+    texts = ["".join(output.get("text") or output["data"]["text/plain"]) for output in printed]
+    assert [text for text in texts if TRUTH_VALUE.search(text)] == []
+
+
+@pytest.mark.parametrize("tutorial", TUTORIALS, ids=lambda path: path.stem)
+def test_no_saved_output_needs_a_kernel_or_javascript(tutorial: Path) -> None:
+    shown = [output["data"] for output in outputs_of(tutorial) if "data" in output]
+    assert {kind for data in shown for kind in data} <= {"text/plain", "text/html", "image/svg+xml", "image/png"}
+    assert "<script" not in json.dumps(shown)
