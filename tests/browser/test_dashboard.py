@@ -150,7 +150,7 @@ def test_what_happens_while_a_slow_browser_makes_the_page_is_on_it(start: Start,
 
 @deep
 def test_the_person_in_the_demo_decides_on_the_address_that_it_prints(start: Start, pages: Pages) -> None:
-    demo = start(sys.executable, "-u", "-m", "hexdag_lab", "demo", "--serve", "--pool", "inline")
+    demo = start(sys.executable, "-u", "-m", "hexdag_lab", "demo", "notebook", "--serve", "--pool", "inline")
     match = re.search(r"http://127\.0\.0\.1:\d+/\?token=\S+", demo.line("token=", timeout=600))
     assert match
     page = pages.open(match.group())
