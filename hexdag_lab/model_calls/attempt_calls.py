@@ -44,6 +44,7 @@ from ..core.runs.value import Kept
 from ..interpreter_settings import garbage
 from .exchange import waking_together
 from .failures import is_denied
+from .gathering import let_news_gather
 from .pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
 from .receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
 from .recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
@@ -55,8 +56,6 @@ from .waits import AttemptWaits, StepNews
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
 CROWD = 32  #: calls in flight, from which reports are spaced out
-REPORT_SHARE = 0.05  #: of the time of a call, between two such reports
-MAX_REPORT_INTERVAL = 0.02  #: seconds
 IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
 CLOSE_TIMEOUT = 10.0  #: seconds that an attempt's end waits for its last report
 SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
@@ -332,8 +331,10 @@ class AttemptCalls:
                 self.waits.look()
                 if self.waits.has_news:
                     self._news.put(None)
-            self._collect_rarely(len(self._in_flight) >= CROWD)
-            self._let_news_gather(began)
+            is_crowded = len(self._in_flight) >= CROWD
+            self._collect_rarely(is_crowded)
+            if is_crowded and not self._has_steps:  # a tool is too quick to wait for others
+                let_news_gather(began, self._call_seconds)
 
     def _collect_rarely(self, is_wanted: bool) -> None:
         """Calls in flight are many young objects, which the garbage collector would search again and again."""
@@ -344,14 +345,6 @@ class AttemptCalls:
             garbage.take()
         else:
             garbage.give_back()
-
-    def _let_news_gather(self, since: float) -> None:
-        """A report costs more CPU time than a call in it, so many calls go faster with fewer reports."""
-        if len(self._in_flight) < CROWD or self._has_steps:  # a tool is too quick to wait for others
-            return
-        interval = min(MAX_REPORT_INTERVAL, REPORT_SHARE * self._call_seconds)
-        if (left := since + interval - time.monotonic()) > 0:
-            time.sleep(left)
 
     def _take_news(self) -> list[_News] | None:
         """Return all that has come up; None if this thread is to end."""

@@ -122,6 +122,13 @@ async def answers(number: int) -> str:
     return await model.ask(number)
 
 
+@hx.node(each="numbers", concurrency=AT_ONCE, workers="all")
+async def spread_answers(number: int) -> str:
+    import model
+
+    return await model.ask(number)
+
+
 @hx.node(each="numbers")
 async def doubled(number: int) -> int:
     return 2 * number
@@ -146,6 +153,7 @@ def compare(lab: hx.Lab, server: int, rounds: int) -> bool:
     ways: dict[str, Callable[[], list[str]]] = {
         "`asyncio.gather`": lambda: asyncio.run(gathered()),
         "a map": lambda: run_map(lab, answers, CALLS).result("answers"),
+        'a map with `workers="all"`': lambda: run_map(lab, spread_answers, CALLS).result("spread_answers"),
     }
     if find_spec("aiosqlite") and find_spec("langgraph.checkpoint.sqlite"):
         ways["LangGraph's `Send`, with its SQLite checkpointer"] = lambda: asyncio.run(sent())
@@ -160,7 +168,7 @@ def compare(lab: hx.Lab, server: int, rounds: int) -> bool:
     print("| way | seconds | against `gather` | CPU time against `gather` |\n| --- | --- | --- | --- |")
     for place, name in enumerate(ways):
         print(f"| {name} | {wall[place]:.1f} | {wall[place] / wall[0]:.2f}x | {cpu[place] / cpu[0]:.2f}x |")
-    return wall[1] <= MAX_RATIO * wall[0] and all(wall[1] < other for other in wall[2:])
+    return wall[1] <= MAX_RATIO * wall[0] and all(wall[1] < other for other in wall[3:])
 
 
 def grow(lab: hx.Lab) -> bool:

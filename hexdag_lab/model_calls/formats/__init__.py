@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from .anthropic import AnthropicMessages, AnthropicOnVertex
 from .format import ApiFormat
 from .gemini import GeminiContent, GeminiEmbeddings
@@ -25,6 +27,7 @@ FORMATS: tuple[ApiFormat, ...] = (
 )
 
 
+@lru_cache(maxsize=256)
 def format_of(path: str) -> ApiFormat | None:
     """Return the format of a POST to this path; None if it is no call of a model."""
     return next((each for each in FORMATS if path.rstrip("/").endswith(each.paths)), None)

@@ -249,8 +249,11 @@ def objects_in(value: object) -> list[Json]:
 
 def first_count(source: Json, *names: str) -> int:
     """Return the first of these fields that is a count above 0, or else 0."""
-    values = (source.get(name) for name in names)
-    return next((int(value) for value in values if isinstance(value, int | float) and 1 <= value < MAX_TOKENS), 0)
+    for name in names:
+        value = source.get(name)
+        if isinstance(value, (int, float)) and 1 <= value < MAX_TOKENS:
+            return int(value)
+    return 0
 
 
 def tier_in(source: Json) -> dict[str, str]:

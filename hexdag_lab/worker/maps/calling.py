@@ -79,6 +79,7 @@ class ItemCaller:
         self._loaded, self._timeout, self._ctx, self._task = loaded, each.timeout, ctx, ctx.task
         self._arguments, self._threads, self._accesses = arguments, threads, accesses
         self._world, self._node_scope, self._on_pass = world, node_scope, on_pass
+        self._runs_on_loop = runs_on_loop(loaded.fn)
 
     async def call(self, item: MapItem, failures: int) -> ItemOutcome | None:
         """Call the function for an item that has failed this many times. Return None if it has to wait for money."""
@@ -88,7 +89,7 @@ class ItemCaller:
             positional, named = with_positional(self._loaded.fn, self._task.positional, arguments)
             return self._loaded.fn(*positional, **named)
 
-        return await self._outcome(item, failures, call_function, runs_on_loop(self._loaded.fn))
+        return await self._outcome(item, failures, call_function, self._runs_on_loop)
 
     async def rescue(self, item: MapItem, failures: int, failed: ItemOutcome) -> ItemOutcome | None:
         """Return what `on_error` makes of an item's last failure; without one, that failure."""
