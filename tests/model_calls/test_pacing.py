@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.messages import Lost, StopNode
 from hexdag_lab.model_calls.pacing import rule
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from hexdag_lab.views.model.models import progress_with_calls
+from hexdag_lab.worker import node_calls
 from tests.lab.conftest import until
 from tests.model_calls.billing import PRICE, ask, ask_async
 
@@ -136,3 +137,22 @@ def test_a_lost_attempt_is_charged_only_for_the_call_that_had_its_slot(inline_la
     finally:
         may_answer.set()
         run.cancel()
+
+
+def test_if_the_lab_gives_no_slots_a_queued_call_waits_for_the_next_attempt(inline_lab, model, monkeypatch):
+    report = node_calls._Link.report
+    silences = []
+
+    def silent_about_slots_once(link, news):
+        if news.pace is not None and not silences:
+            silences.append(len(model.asked))
+            raise hx.HexdagError("the lab does not answer")
+        return report(link, news)
+
+    monkeypatch.setattr(node_calls._Link, "report", silent_about_slots_once)
+    model.script = in_turn(busy(), None)
+    run = start(inline_lab, model, "a", budget=1)
+    assert run.wait(60)["answers"] == ["1"]
+    assert silences == [1]
+    assert sum(event.kind == "NodeStarted" for event in run.events()) == 2
+    assert (len(model.asked), run.spent) == (2, PRICE)
