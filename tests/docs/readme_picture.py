@@ -1,6 +1,6 @@
 """The cell behind the README's picture, and a script that stands in for its model."""
 
-CELL = '''\
+CELL = r'''
 from openai import AsyncOpenAI
 
 import hexdag_lab as hx
