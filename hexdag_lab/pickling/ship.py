@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from functools import lru_cache, singledispatch
 from hashlib import sha256
+from itertools import chain
 from pickle import PicklingError
 from textwrap import dedent
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
@@ -51,6 +52,7 @@ from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .loop_connections import separate_by_loop
+from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .traits import Traits, agents_in_modules, find_traits
 
@@ -223,7 +225,7 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
             if named == own:
                 raise
             body = _pickled(value, named, given, imports_agents=True)
-    except _RefusedClient as error:
+    except (_RefusedClient, _LostMark) as error:
         raise SchemaError(f"{what} cannot be sent to a worker: {error}") from None
     except Exception as error:  # as above
         advice = _ADVICE_FOR_LIMITS if _OF_A_LIMIT.search(str(error)) else _ADVICE
@@ -409,6 +411,10 @@ class _RefusedClient(PicklingError):
     """A model client cannot be made again on a worker."""
 
 
+class _LostMark(PicklingError):
+    """A tool would not be marked on a worker."""
+
+
 class _Pickler(Pickler):
     def __init__(self, file: io.BytesIO, given: Any, *, imports_agents: bool = True) -> None:
         super().__init__(file, protocol=5)
@@ -564,6 +570,7 @@ def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: 
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
+    _refuse_patched_tool(value, files, pickler.imported)
     has_clients = pickler.has_clients or bool(_with_clients(files))
     about_clients = b""
     if has_clients or pickler.has_agents or agents_in_modules(files):
@@ -571,6 +578,18 @@ def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: 
         about_clients = _appendix(json.dumps(find_traits(walk, files)._asdict()).encode(), _TRAITS)
         about_clients += _appendix(_variables_for(walk) if has_clients else b"", _VARIABLES)
     return buffer.getvalue() + about_clients + _appendix(module_files.dumps(files), _MODULES)
+
+
+def _refuse_patched_tool(value: Any, files: Mapping[str, module_files.ModuleFile], imported: Iterable[str]) -> None:
+    parts = value if isinstance(value, tuple) else (value,)
+    scripts = {"__main__", *(getattr(part, "__module__", None) or "" for part in parts)} - files.keys()
+    of_files = (name for file in files.values() for name in module_files.imported_by(file.text, ""))
+    if (tool := find_patched(scripts, files, chain(imported, of_files))) is not None:
+        raise _LostMark(
+            f"the tool {tool.name} was marked and then put into the module {tool.module}. A worker imports that "
+            "module afresh, so the plain function would run there, without a record or a vote; put @hx.tool on the "
+            "function in its own file, or mark and assign it inside the node"
+        )
 
 
 def _refusal(client: Unbuildable, culprit: Callable[[], str]) -> str:

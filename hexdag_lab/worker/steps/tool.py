@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import sys
 import threading
 import warnings
 from collections.abc import Callable
@@ -13,6 +14,7 @@ from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.base.field_types import brief
 from ...new_interpreter import INSIDE
+from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .invocation import Invocation
@@ -90,9 +92,15 @@ def tool(
         ... def refund(order: str, amount: float) -> str: ...
     """
     options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run)
-    if function is None:
-        return lambda function: _wrap(function, options)
-    return _wrap(function, options)
+    caller = sys._getframe(1).f_globals.get("__name__", "")
+
+    def mark(function: Callable[..., Any]) -> Callable[..., Any]:
+        marked = _wrap(function, options)
+        if current_scope() is None:  # a node marks its tool again wherever it runs
+            note_marked(marked, caller)
+        return marked
+
+    return mark if function is None else mark(function)
 
 
 def _wrap(function: Callable[..., Any], options: ToolOptions) -> Callable[..., Any]:
