@@ -336,8 +336,8 @@ class Lab:
                 old = self.open_run(other).feed.state
                 if set(old.versions[0].dag) == set(new.versions[0].dag) and old.inputs == new.inputs:
                     print(
-                        f"{other} has the same nodes and inputs, and still waits for a decision, so lab.inbox() "
-                        f"lists it before {run_id}; lab.attach({other!r}).cancel() ends it"
+                        f"This is a new run, {run_id}. The earlier {other} has the same nodes and inputs, and still "
+                        f"waits for a decision; to end it, call lab.attach({other!r}).cancel()"
                     )
                     return
 

@@ -14,7 +14,6 @@ from tests.docs.test_docs import NOTEBOOK, run
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text("utf-8")
 GRAPH, APPROVE_CHANGE, DESK, APPROVE_CALLS = re.findall(r"(?ms)^```python[^\n]*\n(.*?)^```", README)
-SHOW_RUNS = "print([(row.id, row.status) for row in sorted(lab.runs(), key=lambda row: row.id)])"
 
 
 def desk_clerk(prompt):
@@ -50,14 +49,18 @@ def test_an_example_has_about_fifteen_lines(example):
 @pytest.mark.slow
 @pytest.mark.dask
 def test_both_examples_run_twice_in_one_notebook_and_only_the_latest_run_is_approved(tmp_path, monkeypatch):
-    left_waiting = "run.wait_for_inbox();"
-    cells = [GRAPH, left_waiting, GRAPH, APPROVE_CHANGE, DESK, left_waiting, DESK, APPROVE_CALLS, SHOW_RUNS]
+    cells = []
+    for example, approve in ((GRAPH, APPROVE_CHANGE), (DESK, APPROVE_CALLS)):
+        cells += [example, "first = run; waiting = run.wait_for_inbox()", example, approve]
+        cells.append("print(first.status, run.status)")
+    cells.append("print(list(run.agents))")
     printed, _ = printed_by(cells, desk_clerk, tmp_path, monkeypatch)
     lines = printed.splitlines()
     assert "{'total': 9910, 'outliers': [9000]}" in lines
     assert lines.count("Bo {'order': 'B-4', 'amount': 900}") == 1
     assert "{'Ann': 'Refunded $12 for A-17.', 'Bo': 'Refunded $900 for B-4.'}" in lines
-    assert "[('run-1', 'RUNNING'), ('run-2', 'SUCCEEDED'), ('run-3', 'RUNNING'), ('run-4', 'SUCCEEDED')]" in lines
+    assert lines.count("RUNNING SUCCEEDED") == 2
+    assert "scout" not in lines[-1]
 
 
 @pytest.mark.slow
