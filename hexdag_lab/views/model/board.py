@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
 from ...core.base.safe_text import ANSI, safe
-from ...core.base.wording import counted, dollars
+from ...core.base.wording import dollars
 from ...core.evidence.digits import rounded_score
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control, spread_of
@@ -20,6 +20,7 @@ from ...core.machine.studies.opening import evidence_now, extensions_of, opening
 from ...core.machine.studies.state import StudyState
 from ...core.proposals.proposal import ProposalState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.runs.model_calls import count_line
 from ...core.runs.run import NodeState
 from ...core.studies.terms import StudyTerms
 from . import wording
@@ -99,7 +100,7 @@ def study_money(own: RunState, terms: StudyTerms) -> StudyMoney | None:
     if not terms.calls.routes and not totals.calls:
         return None
     share = float(totals.cost / limit) if limit else 1.0
-    return {"count": counted(totals.calls, "call"), "money": totals.money, "limit": dollars(limit), "share": share}
+    return {"count": count_line(totals), "money": totals.money, "limit": dollars(limit), "share": share}
 
 
 def _control(study: StudyState) -> ControlData:
