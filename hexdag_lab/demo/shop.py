@@ -17,7 +17,7 @@ ORDERS = {
 }
 
 
-class Entry(NamedTuple):
+class LedgerLine(NamedTuple):
     """One write, and the id of the process that has made it."""
 
     order: str
@@ -37,8 +37,8 @@ class Shop:
 
     def write(self, order: str, action: str, detail: str = "") -> dict[str, Any]:
         with Path(self.ledger).open("a", encoding="utf-8") as file:
-            file.write(json.dumps(Entry(order, action, detail, os.getpid())) + "\n")
+            file.write(json.dumps(LedgerLine(order, action, detail, os.getpid())) + "\n")
         return {"done": action}
 
-    def entries(self) -> list[Entry]:
-        return [Entry(*json.loads(line)) for line in Path(self.ledger).read_text("utf-8").splitlines()]
+    def entries(self) -> list[LedgerLine]:
+        return [LedgerLine(*json.loads(line)) for line in Path(self.ledger).read_text("utf-8").splitlines()]
