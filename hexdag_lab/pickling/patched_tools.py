@@ -13,6 +13,8 @@ from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from ..core.dag.code.own_code import is_own
+
 MAX_PARTS = 20_000  #: values of one module that are searched, the nearest first
 MAX_ITEMS = 1000  #: of one container; a longer one holds data
 
@@ -49,8 +51,11 @@ def find_patched(scripts: Collection[str], own: Iterable[str], imported: Iterabl
     # A library is too large to search, but a patch of one stands under the name of the function.
     packages = {module.partition(".")[0] for module in imported}
     for tool in tools.values():
-        if str(tool.__module__).partition(".")[0] in packages and _replaces_its_function(tool):
-            return PatchedTool(tool.__name__, tool.__module__)
+        home = str(tool.__module__)
+        if home in scripts or is_own(home):  # it travels with its values, or was searched above
+            continue
+        if home.partition(".")[0] in packages and _replaces_its_function(tool):
+            return PatchedTool(tool.__name__, home)
     return None
 
 

@@ -109,3 +109,18 @@ def test_a_patch_of_a_module_with_a_model_client_is_refused(lab, node_after):
     desk = PLAIN_DESK + "import openai\nclient = openai.OpenAI(base_url='http://127.0.0.1:1', api_key='none')\n"
     with pytest.raises(hx.SchemaError, match="the tool grant was marked"):
         lab.start(hx.Dag.of(node_after(MARK_GRANT, desk=desk)))
+
+
+@hx.tool(approve=True)
+def grant(user):
+    return f"granted {user}"
+
+
+def test_a_tool_beside_its_node_holds_if_the_node_imports_from_their_package(lab):
+    @hx.node
+    def solve():
+        from tests.tools import shop  # noqa: F401
+
+        return grant("ann")
+
+    assert approved_result(lab, solve) == "granted ann"
