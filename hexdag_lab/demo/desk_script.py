@@ -35,16 +35,16 @@ def _next_step(ticket: str, results: list[dict[str, object] | str]) -> ToolCall 
     (order,) = _ORDER.findall(ticket)
     if not results:
         return ToolCall("find_order", {"order": order})
-    found = results[0]
-    assert isinstance(found, dict)
+    purchase = results[0]
+    assert isinstance(purchase, dict)
     steps: list[ToolCall | str] = []
-    news = f"Your {found['product']} is on its way."
+    news = f"Your {purchase['product']} is on its way."
     if "fetch" in ticket:
         steps.append(ToolCall("book_pickup", {"order": order}))
-        news = f"We will fetch your {found['product']}."
+        news = f"We will fetch your {purchase['product']}."
     if "money back" in ticket:
-        steps.append(ToolCall("refund", {"order": order, "amount": found["price"]}))
-        news = f"We have refunded ${found['price']}."
+        steps.append(ToolCall("refund", {"order": order, "amount": purchase["price"]}))
+        news = f"We have refunded ${purchase['price']}."
     if any(isinstance(result, str) for result in results):  # a rejection is a text, and each other result a dict
         news = "We cannot refund it, and will call you."
     steps.append(ToolCall("send_mail", {"order": order, "text": news}))

@@ -92,7 +92,7 @@ def _inner_values(value: Any, module: str) -> list[Any]:
 
 
 def _replaces_its_function(tool: Callable[..., Any]) -> bool:
-    found: Any = sys.modules.get(tool.__module__)
+    holder: Any = sys.modules.get(tool.__module__)
     for name in tool.__qualname__.split("."):
-        found = getattr(found, "__dict__", {}).get(name)
-    return getattr(found, "__func__", found) is tool
+        holder = getattr(holder, "__dict__", {}).get(name)
+    return getattr(holder, "__func__", holder) is tool
