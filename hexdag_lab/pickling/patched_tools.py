@@ -1,24 +1,24 @@
-"""Finds a tool that a notebook has marked and then put into an imported module, as in `shop.refund = hx.tool(…)`.
+"""Finds a tool that a notebook or its helper has put into an imported module, as in `shop.refund = hx.tool(…)`.
 
 A worker imports that module afresh. There the plain function would run, without a record and without a vote.
 """
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from itertools import islice
-from types import FunctionType, MethodType, ModuleType
+from traceback import walk_stack
+from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ..core.dag.code.own_code import is_own
+from ..core.dag.code.own_code import is_own, package_of
 
 MAX_PARTS = 20_000  #: values of one module that are searched, the nearest first
 MAX_ITEMS = 1000  #: of one container; a longer one holds data
-
-_marked_in = WeakKeyDictionary[Callable[..., Any], str]()
 
 
 class PatchedTool(NamedTuple):
@@ -28,33 +28,51 @@ class PatchedTool(NamedTuple):
     module: str
 
 
-def note_marked(tool: Callable[..., Any], module: str) -> None:
-    """The code of a module has marked a tool."""
-    _marked_in[tool] = module
+class _Origin(NamedTuple):
+    """The modules whose code was running when a tool was marked, and those of them that were being imported."""
+
+    callers: frozenset[str]
+    importing: frozenset[str]
 
 
-def find_patched(scripts: Collection[str], own: Iterable[str], imported: Iterable[str]) -> PatchedTool | None:
+_origins = WeakKeyDictionary[Callable[..., Any], _Origin]()
+
+
+def note_marked(tool: Callable[..., Any]) -> None:
+    """The code on the stack has marked a tool."""
+    stack = walk_stack(sys._getframe())
+    frames = [(str(frame.f_globals.get("__name__")), frame.f_code.co_name) for frame, _ in stack]
+    callers = frozenset(module for module, _ in frames)
+    importing = frozenset(module for module, function in frames if function == "<module>")
+    if all(map(is_own, importing)):  # a library marks its tools wherever it is imported
+        _origins[tool] = _Origin(callers, importing)
+
+
+def find_patched(own: Collection[str], imported: Iterable[str]) -> PatchedTool | None:
     """Return a tool that a worker would lose.
 
     Args:
-        scripts: The modules whose statements a worker does not run.
-        own: The user's modules that it imports.
+        own: The user's modules that a worker imports.
         imported: All modules that their files and the node import.
     """
-    tools = {id(tool): tool for tool, module in list(_marked_in.items()) if module in scripts}
-    if not tools:
+    origins = {tool: origin for tool, origin in list(_origins.items()) if origin.importing.isdisjoint(own)}
+    if not origins:
         return None
     for module in own:
+        # A mark that the module's own function has made, as for an agent on first use, is made again on a worker.
+        foreign = {id(tool) for tool, origin in origins.items() if module not in origin.callers}
+        if not foreign:
+            continue
         for part in islice(_parts_of(module), MAX_PARTS):
-            if id(part) in tools:
+            if id(part) in foreign:
                 return PatchedTool(part.__name__, module)
     # A library is too large to search, but a patch of one stands under the name of the function.
-    packages = {module.partition(".")[0] for module in imported}
-    for tool in tools.values():
+    packages = set(map(package_of, imported))
+    for tool, origin in origins.items():
         home = str(tool.__module__)
-        if home in scripts or is_own(home):  # it travels with its values, or was searched above
+        if is_own(home):  # it travels with its values, or was searched above
             continue
-        if home.partition(".")[0] in packages and _replaces_its_function(tool):
+        if package_of(home) in packages and home not in origin.callers and _replaces_its_function(tool):
             return PatchedTool(tool.__name__, home)
     return None
 
@@ -83,7 +101,11 @@ def _inner_values(value: Any, module: str) -> list[Any]:
         return [value.func]
     if issubclass(kind, type):
         return list(vars(value).values()) if value.__module__ == module else []
-    if issubclass(kind, ModuleType | FunctionType):
+    if kind is FunctionType:  # a decorator keeps the tool in its closure
+        return list(value.__closure__ or ())
+    if kind is CellType:
+        return gc.get_referents(value)  # `cell_contents` would raise for an empty one
+    if issubclass(kind, ModuleType):
         return []
     try:
         return list(object.__getattribute__(value, "__dict__").values())

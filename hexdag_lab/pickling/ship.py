@@ -570,7 +570,7 @@ def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: 
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
-    _refuse_patched_tool(value, files, pickler.imported)
+    _refuse_patched_tool(files, pickler.imported)
     has_clients = pickler.has_clients or bool(_with_clients(files))
     about_clients = b""
     if has_clients or pickler.has_agents or agents_in_modules(files):
@@ -580,15 +580,13 @@ def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: 
     return buffer.getvalue() + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
-def _refuse_patched_tool(value: Any, files: Mapping[str, module_files.ModuleFile], imported: Iterable[str]) -> None:
-    parts = value if isinstance(value, tuple) else (value,)
-    scripts = {"__main__", *(getattr(part, "__module__", None) or "" for part in parts)} - files.keys()
+def _refuse_patched_tool(files: Mapping[str, module_files.ModuleFile], imported: Iterable[str]) -> None:
     of_files = (name for file in files.values() for name in module_files.imported_by(file.text, ""))
-    if (tool := find_patched(scripts, files, chain(imported, of_files))) is not None:
+    if (tool := find_patched(files, chain(imported, of_files))) is not None:
         raise _LostMark(
             f"the tool {tool.name} was marked and then put into the module {tool.module}. A worker imports that "
-            "module afresh, so the plain function would run there, without a record or a vote; put @hx.tool on the "
-            "function in its own file, or mark and assign it inside the node"
+            "module afresh, so the plain function would run there, without a record or a vote; mark or import the "
+            "tool in that module's own file, or mark and assign it inside the node"
         )
 
 

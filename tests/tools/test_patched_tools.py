@@ -1,5 +1,6 @@
 """A mark that a notebook patches into an imported module would be lost on a worker, so its node is refused."""
 
+import importlib
 import sys
 
 import pytest
@@ -29,6 +30,7 @@ def handle(user):
 #: A module with a client or a lock is imported on the worker. A plain one travels with its values.
 DESK = PLAIN_DESK + "import threading\nlock = threading.Lock()\n"
 MARK_GRANT = 'help_desk.TOOLS["grant"] = hx.tool(help_desk.grant, approve=True)'
+GUARDS = f"import hexdag_lab as hx, help_desk\ndef install():\n    {MARK_GRANT}\n"
 
 
 @pytest.fixture
@@ -36,14 +38,16 @@ def node_after(tmp_path, monkeypatch):
     """Runs some statements as a notebook's cell, and returns a node of that notebook."""
     monkeypatch.syspath_prepend(tmp_path)
 
-    def run_cell(statements, body="return help_desk.handle('ann')", desk=DESK):
+    def run_cell(statements, body="return help_desk.handle('ann')", desk=DESK, guards=GUARDS):
         (tmp_path / "help_desk.py").write_text(desk)
+        (tmp_path / "desk_guards.py").write_text(guards)
         names = {"__name__": "__main__", "hx": hx}
         exec(f"import functools, help_desk\n{statements}\ndef solve():\n    {body}", names)
         return hx.node(names["solve"])
 
     yield run_cell
-    sys.modules.pop("help_desk", None)
+    for module in ("help_desk", "desk_guards", "desk_tools"):
+        sys.modules.pop(module, None)
 
 
 def approved_result(lab, node):
@@ -61,8 +65,10 @@ def approved_result(lab, node):
         "help_desk.Directory.grant = hx.tool(help_desk.Directory.grant)",
         'help_desk.bot.tools[0]["run"] = functools.partial(hx.tool(help_desk.grant))',
         'def grant(user): ...\nhelp_desk.TOOLS["grant"] = hx.tool(grant)',
+        "def logged(tool): return lambda user: tool(user)\nhelp_desk.grant = logged(hx.tool(help_desk.grant))",
+        "import desk_guards\ndesk_guards.install()",
     ],
-    ids=["a table", "a function", "a method", "an agent", "a function of the notebook"],
+    ids=["a table", "a function", "a method", "an agent", "a function of the notebook", "a closure", "a helper"],
 )
 def test_a_patch_of_an_own_module_is_refused(lab, node_after, patch):
     with pytest.raises(hx.SchemaError, match="the tool grant was marked and then put into the module help_desk"):
@@ -77,6 +83,38 @@ def test_a_patch_of_a_library_that_the_module_imports_is_refused(lab, node_after
     node = node_after(patch, desk=f"import smtplib\n{DESK}")
     with pytest.raises(hx.SchemaError, match="the tool sendmail was marked and then put into the module smtplib"):
         lab.start(hx.Dag.of(node))
+
+
+def test_a_patch_by_an_import_that_only_the_notebook_makes_is_refused(lab, node_after):
+    node = node_after("import desk_guards", guards=f"{GUARDS}install()")
+    with pytest.raises(hx.SchemaError, match="the tool grant was marked and then put into the module help_desk"):
+        lab.start(hx.Dag.of(node))
+
+
+def test_a_patch_by_an_import_that_the_node_makes_holds(any_lab, node_after):
+    body = "import desk_guards; return help_desk.handle('ann')"
+    node = node_after("import desk_guards", body, guards=f"{GUARDS}install()")
+    assert approved_result(any_lab, node) == "granted ann"
+
+
+@pytest.mark.parametrize("folder", ["own", "site-packages"])
+def test_a_tool_that_the_module_imports_holds_if_the_notebook_has_imported_it_first(
+    lab, node_after, tmp_path, monkeypatch, folder
+):
+    (tmp_path / folder).mkdir()
+    tools = "import hexdag_lab as hx\n@hx.tool(approve=True)\ndef grant(user):\n    return f'granted {user}'\n"
+    (tmp_path / folder / "desk_tools.py").write_text(tools)
+    monkeypatch.syspath_prepend(tmp_path / folder)
+    importlib.import_module("desk_tools")
+    desk = DESK + "import desk_tools\nTOOLS['grant'] = desk_tools.grant\n"
+    assert approved_result(lab, node_after("", desk=desk)) == "granted ann"
+
+
+def test_a_mark_that_the_module_makes_on_first_use_holds(any_lab, node_after):
+    guards = "import hexdag_lab as hx\ndef guard(function):\n    return hx.tool(function, approve=True)\n"
+    lazy = "import desk_guards\nMADE = {}\ndef made():\n    return MADE.setdefault(0, desk_guards.guard(grant))\n"
+    node = node_after("help_desk.made()", "return help_desk.made()('ann')", desk=DESK + lazy, guards=guards)
+    assert approved_result(any_lab, node) == "granted ann"
 
 
 def test_a_patch_after_a_first_run_is_refused_too(lab, node_after):

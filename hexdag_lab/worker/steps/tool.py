@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import os
-import sys
 import threading
 import warnings
 from collections.abc import Callable
@@ -92,12 +91,11 @@ def tool(
         ... def refund(order: str, amount: float) -> str: ...
     """
     options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run)
-    caller = sys._getframe(1).f_globals.get("__name__", "")
 
     def mark(function: Callable[..., Any]) -> Callable[..., Any]:
         marked = _wrap(function, options)
         if current_scope() is None:  # a node marks its tool again wherever it runs
-            note_marked(marked, caller)
+            note_marked(marked)
         return marked
 
     return mark if function is None else mark(function)
