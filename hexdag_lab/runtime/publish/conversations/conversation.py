@@ -122,11 +122,14 @@ def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str
     """No text reaches the margin, so none can pass for another turn."""
     indent = "│ " * turn.depth
     room = max(MIN_WIDTH, width - MARGIN - len(indent))
-    label = f"{'' if turn.step is None else turn.step:>3} {turn.role}"
-    for text, most in _paragraphs(turn, room, full=full):
-        for line in _wrapped(text, room, None if full else most):
-            yield f"{label:<{MARGIN}}{indent}{line}".rstrip()
-            label = ""
+    heading = f"{'' if turn.step is None else turn.step:>3} {turn.role}"
+    # Under the turn's own label, a warning would read like the model's words.
+    blocks = {"  ! note": [(turn.warning, MAX_LINES)], heading: list(_paragraphs(turn, room, full=full))}
+    for label, paragraphs in blocks.items():
+        for text, most in paragraphs:
+            for line in _wrapped(text, room, None if full else most):
+                yield f"{label:<{MARGIN}}{indent}{line}".rstrip()
+                label = ""
 
 
 def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tuple[str, int]]:
@@ -137,8 +140,6 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
         yield " · ".join([turn.name, *turn.notes]), MAX_LINES
         yield folded(turn.text), 1
         return
-    if turn.warning:
-        yield f"! {turn.warning}", MAX_LINES
     if turn.thinking:
         yield folded(f"thinks: {turn.thinking}"), 1
     if turn.role in ("tool", "action"):
