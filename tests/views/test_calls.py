@@ -265,6 +265,16 @@ def test_a_budget_is_asked_for_in_dollars(lab, url):
     assert "the budget is $0.1" in told
 
 
+def test_the_header_says_that_a_limit_does_not_hold_without_a_price(lab, url):
+    @hx.node
+    def ask(url):
+        httpx.post(f"{url}/chat/completions", json={"model": "unheard-of", "messages": []})
+
+    with pytest.warns(UserWarning, match="the budget does not limit its calls"):
+        run = finished(lab, url, ask, budget=1)
+    assert model.money_line(run.state).endswith("price unknown, so not limited to $1.00")
+
+
 @pytest.mark.slow
 def test_a_diff_has_the_change_in_dollars_once_both_sides_are_known(lab, url):
     run = finished(lab, url)

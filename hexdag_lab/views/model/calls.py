@@ -105,7 +105,7 @@ def money_line(state: RunState) -> str:
 
 def _money_within(totals: CallTotals, limit: str) -> str:
     if totals.unpriced and not totals.cost:
-        return f"{totals.money}, limit {limit}"
+        return f"{totals.money}, so not limited to {limit}"
     return f"{totals.money} of {limit}"
 
 
