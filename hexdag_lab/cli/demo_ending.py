@@ -30,7 +30,9 @@ def say_where_the_lab_is(store: str, console: Console, *, has_dashboard: bool) -
         return  # it ends with this process
     if not has_dashboard:
         console.print(f"To see all this in the dashboard: {program('hexdag-lab')} serve", soft_wrap=True)
-    if store != DEFAULT_STORE:
+    if store == DEFAULT_STORE:
+        console.print("Its lab stays in the folder .hexdag.")
+    else:
         console.print(f"Its lab is in {where(store)}; pass that to other commands as --store.", soft_wrap=True)
 
 

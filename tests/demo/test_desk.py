@@ -104,6 +104,7 @@ def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell):
         assert "approves for you" in text
         assert "10 writes, 0 repeated" in text
     assert "That was an earlier demo" in text
+    assert "Its lab stays in the folder .hexdag" in text
     with reader(shell) as lab:
         assert [step.approved_by for step in lab.open_run("show").actions if step.approved_by] == [("dana",)]
     (command,) = re.findall(r"To read a case: \S+ (.*)", text)
