@@ -179,7 +179,7 @@ function Decided({ card, deciding, open }: FormProps) {
   return (
     <details class="hx-part decided" data-proposal={card.id} onToggle={(event) => setOpened(event.currentTarget.open)}>
       <summary>
-        <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> <span>{card.heading}</span>
+        <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> · <span>{card.heading}</span>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         <Sides card={card} />
         <Unjudged card={card} />
