@@ -24,7 +24,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from ..core.dag.code.identity.clients.finding import variable_of
 from .clients import building_scope
 
-if sys.platform != "win32":
+with suppress(ImportError):  # Windows has none, and must get as far as the advice to use WSL
     import fcntl
 
 POLL_INTERVAL = 0.01  #: seconds between two tries for a place that other processes hold
