@@ -57,12 +57,13 @@ def browser() -> Iterator[Any]:
 
 
 class Pages:
-    """Opens pages, and remembers every request and every error in them."""
+    """Opens pages, and remembers every request, WebSocket and error in them."""
 
     def __init__(self, browser: Any) -> None:
         self._browser = browser
         self._contexts: list[Any] = []
         self.requests: list[str] = []
+        self.sockets: list[Any] = []
         self.errors: list[str] = []
 
     def open(self, url: str, *, script: str = "", **options: Any) -> Any:
@@ -70,7 +71,8 @@ class Pages:
         self._contexts.append(context)
         page = context.new_page()
         page.on("request", lambda request: self.requests.append(request.url))
-        page.on("pageerror", lambda error: self.errors.append(str(error)))
+        page.on("websocket", lambda socket: self.sockets.append(socket))
+        page.on("pageerror", lambda error: self.errors.append(error.stack or str(error)))
         if script:
             page.add_init_script(script)
         page.goto(url)

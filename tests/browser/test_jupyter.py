@@ -516,3 +516,35 @@ def test_a_live_cell_asks_before_it_spends_and_can_be_stopped(open_notebook: Any
     for label, shown in (("Try 5", "answer 5"), ("Run all", "8 of 9"), ("Stop", "stopped by"), ("Continue", "running")):
         output.get_by_role("button", name=label).click(timeout=30_000)
         expect(output).to_contain_text(shown, timeout=30_000)
+
+
+GATED = """
+@hx.node
+def answer():
+    while not Path("go").exists():
+        time.sleep(0.02)
+    return 6 * 7
+"""
+
+
+def test_a_node_ends_before_a_slow_page_has_drawn_its_stop_button(open_notebook, pages, tmp_path):
+    page = open_notebook(
+        "import time, hexdag_lab as hx\nfrom pathlib import Path\n"
+        "lab = hx.Lab(pool='inline', store='memory://')\nrun = lab.live()",
+        GATED,
+    )
+    # The kernel's messages queue up until these scripts are there, and are then handled in one burst.
+    scripts = "**/jupyterlab-manager/static/*"
+    page.route(scripts, lambda route: None)
+    run_cell(page, 0)
+    with page.expect_request(scripts, timeout=90_000):
+        run_cell(page, 1)
+    kernel = [socket for socket in pages.sockets if "/channels" in socket.url and not socket.is_closed()][-1]
+    with kernel.expect_event("framereceived", lambda frame: b"ran in" in frame):
+        (tmp_path / "go").touch()
+    page.unroute(scripts)
+
+    output = page.locator(".jp-Cell .jp-OutputArea").nth(1)
+    expect(output.get_by_text("42", exact=True)).to_be_visible(timeout=30_000)
+    expect(output.get_by_role("button", name="Stop")).to_have_count(0)
+    assert pages.errors == []

@@ -88,6 +88,11 @@ class _CellOutputs:
     def shown(self) -> list[Bundle]:
         return [bundle for area in self.areas for bundle in area.shown]
 
+    def prepare_to_replace(self, bundle: Bundle) -> None:
+        for area in self.areas:
+            if area.buttons is not None and bundle == _widget_bundle(area.buttons, ""):
+                area.buttons.finish_drawing()
+
 
 class NodeDisplays:
     """Shows each node of a run below the cell that made it last."""
@@ -192,6 +197,7 @@ class NodeDisplays:
             before, cell.sent = cell.sent, cell.shown
             changed = {place for place, bundle in enumerate(before) if bundle != cell.sent[place]}
             for place in sorted(changed | cell.unsure if repeat else changed):
+                cell.prepare_to_replace(before[place])
                 data, metadata = cell.sent[place]
                 cell.handles[place].update(dict(data), metadata=dict(metadata), raw=True)
             for bundle in cell.sent[len(before) :]:

@@ -68,6 +68,15 @@ class SpendingButtons(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has 
         # Run all would send the requests that the trial is still waiting for a second time.
         self.try_few.disabled = self.run_all.disabled = self._trial is not None
 
+    def finish_drawing(self) -> None:
+        """Make the page finish drawing the buttons before it handles the next message.
+
+        ipywidgets raises an error if a box is removed while it still draws its children, as when a slow page catches
+        up. An update of a widget waits for that widget's view, and all later messages wait for the update.
+        """
+        for widget in (self, *self.children, *self.buttons.children):
+            widget.send_state("tooltip")
+
     def _try_few(self) -> None:
         """Try the first rows of the table that have no result yet."""
         run = run_following(self._graph)
