@@ -104,6 +104,14 @@ def test_a_receipt_has_the_digits_and_the_verdict_of_the_evidence():
     assert text.endswith("best auc 0.81 → 0.87, verdict unclear")
 
 
+@pytest.mark.parametrize(
+    ("done", "seconds", "cost", "text"),
+    [(True, 0.04, 0, ""), (False, 0, 0, ""), (True, 0, 5, "cost 5"), (False, 0.1, 5, "0.1 s of work, cost 5 so far")],
+)
+def test_a_receipt_leaves_out_work_that_rounds_to_nothing(done, seconds, cost, text):
+    assert run_panel.receipt(Receipt(done, cost, seconds, "", None, None, "")) == text
+
+
 def record(id_, score, parent="baseline", **fields):
     state = NodeState.RUNNING if score is None else NodeState.SUCCEEDED
     return ExperimentRecord(id_, "bot", Changeset(b""), parent, state=state, score=score, **fields)

@@ -74,7 +74,10 @@ def test_work_of_running_nodes_that_would_be_lost_grows(screen: Screen, run: hx.
 
 
 def test_a_ballot_says_who_cast_it_and_how_she_was_known(screen: Screen, run: hx.Run) -> None:
-    p = asked(run)
+    def slow() -> None:
+        time.sleep(0.1)  # enough work for a receipt
+
+    p = run.propose(hx.Changeset.on(run.dag).add_node(slow), by="critic")
     until(lambda: p.id in screen.cards())
     seen = screen.cards()[p.id]["seen"]
     assert screen.act("vote", proposal=p.id, choice="approve", reason="fine", seen=seen) == ""

@@ -142,7 +142,11 @@ def _spent(state: RunState) -> str:
 
 def receipt(found: Receipt, evidence: Evidence | None = None) -> str:
     """The outcome of a decision: "12 s of work, cost 5, best score 0.96 → 0.983". `evidence` is that of its study."""
-    parts = [f"{duration(found.seconds)} of work"] + [f"cost {found.cost:g}"] * bool(found.cost)
+    parts = []
+    if (work := duration(found.seconds)) != duration(0):
+        parts.append(f"{work} of work")
+    if found.cost:
+        parts.append(f"cost {found.cost:g}")
     if evidence is not None and found.after is not None and found.before == evidence.before:
         scores = rounded_pair(evidence.before, found.after, margin_of(evidence.noise))
         parts.append(f"{found.label} {' → '.join(scores)}")
@@ -154,8 +158,11 @@ def receipt(found: Receipt, evidence: Evidence | None = None) -> str:
         parts.append(f"{found.label} {value}")
     elif found.done and found.before is not None:
         parts.append(f"{found.label} {wording.number(found.before)} → no value")
-    text = ", ".join(parts) + ("" if found.done else " so far")
-    return text if evidence is None else f"{text}, verdict {evidence.verdict}"
+    if parts and not found.done:
+        parts[-1] += " so far"
+    if evidence is not None:
+        parts.append(f"verdict {evidence.verdict}")
+    return ", ".join(parts)
 
 
 def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
