@@ -165,6 +165,12 @@ def test_a_search_finds_names_states_and_all_that_is_up_or_downstream(page: Any)
     assert search.input_value() == ""
 
 
+def test_the_placeholder_of_the_search_fits_a_narrow_graph(pages: Pages, tmp_path: Path) -> None:
+    search = shown(pages, tmp_path, "#graph { width: 560px }").get_by_role("searchbox")
+    search.fill(search.get_attribute("placeholder"))  # only a value can be measured
+    assert search.evaluate("(input) => input.scrollWidth <= input.clientWidth")
+
+
 def test_the_table_says_the_same_and_selects(page: Any) -> None:
     page.get_by_role("button", name="Table").click()
     rows = page.locator("tbody tr")

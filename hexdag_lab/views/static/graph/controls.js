@@ -23,7 +23,7 @@ export class Controls {
     this.groups = button("Groups", "Collapse or expand all groups (g: the group of the selected node)", () => acts.groups());
     this.tableButton = button("Table", "Show the nodes as a table", () => this.showTable());
     for (const each of [this.time, this.follow, this.groups, this.tableButton]) each.setAttribute("aria-pressed", "false");
-    this.search = element("input", this.bar, { type: "search", placeholder: "name, state:failed, score>0.9", title: "Part of a name, a state, or a comparison; +name includes all upstream nodes, name+ all downstream nodes" },
+    this.search = element("input", this.bar, { type: "search", placeholder: "Search", title: "Part of a name, a state (state:failed), or a comparison (score>0.9); +name includes all upstream nodes, name+ all downstream nodes" },
       "font:12px system-ui,sans-serif;padding:2px 6px;flex:1 1 8em;max-width:17em;min-width:0;margin-left:auto;box-sizing:border-box;min-height:" + THUMB + "px;border:1px solid #8889;border-radius:5px;background:transparent;color:inherit");
     this.search.setAttribute("aria-label", "Search nodes");
     this.search.addEventListener("input", () => acts.search(this.search.value));
