@@ -130,6 +130,34 @@ def test_a_new_prompt_is_tried_on_the_first_rows_of_the_old_results(open_noteboo
     output.get_by_text("2 of 5 items changed").wait_for()
 
 
+BEDS = """import hexdag_lab as hx
+@hx.tool
+def soil(bed):
+    return "dry"
+@hx.node(each="beds")
+def work(bed):
+    return soil(bed)
+lab = hx.Lab(pool="inline", store="memory://")
+run = lab.start(hx.Dag.of(work), {"beds": [f"bed {n}" for n in range(40)]})
+run.wait();"""
+
+
+@pytest.mark.parametrize("shown", ["run", "lab.dashboard()"])
+def test_a_low_row_stays_in_sight_beside_its_conversation(open_notebook, shown):
+    page = open_notebook(BEDS, shown)
+    page.set_viewport_size({"width": 1600, "height": 1300})
+    run_cell(page, 0)
+    run_cell(page, 1)
+    output = page.locator(".jp-Cell").nth(1).locator(".jp-OutputArea")
+    output.get_by_role("button", name="Table").click(timeout=90_000)
+    output.get_by_role("button", name="work", exact=True).first.click()
+    cell = output.locator(".side .item-grid").get_by_text("bed 36")
+    cell.click()
+    expect(output.get_by_role("region", name="Conversation")).to_contain_text("soil")
+    expect(cell).to_be_in_viewport(ratio=1)
+    expect(output.get_by_text("Item 36", exact=True)).to_be_in_viewport(ratio=1)
+
+
 def test_the_cell_of_a_map_shows_a_result_that_its_table_lacks(open_notebook):
     maps = [
         "@hx.node(each='rows', params={'rows': []})\ndef empty(rows):\n    return rows",
