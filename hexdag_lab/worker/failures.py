@@ -101,7 +101,23 @@ def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:
 def _masked_attribute(value: Any, error: BaseException) -> Any:
     if type(value) is tuple:
         return tuple(_masked_attribute(item, error) for item in value)
-    return without_secrets(value, error) if isinstance(value, str) else masked("", value)
+    if isinstance(value, str):
+        return without_secrets(value, error)
+    if isinstance(value, dict | list | set | bytes):  # such as the body of a response that quotes the key
+        value = _without_known(value, secrets_near(error))
+    return masked("", value)
+
+
+def _without_known(value: Any, secrets: list[str]) -> Any:
+    if isinstance(value, str):
+        return masked_known(value, secrets)
+    if isinstance(value, bytes):
+        return masked_known(value.decode("latin-1"), secrets).encode("latin-1")
+    if type(value) is dict:
+        return dict(_without_known(item, secrets) for item in value.items())
+    if type(value) in (list, set, tuple):
+        return type(value)(_without_known(item, secrets) for item in value)
+    return value
 
 
 def without_secrets(text: str, error: BaseException) -> str:
