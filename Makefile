@@ -113,11 +113,13 @@ test-training: install ## torch, Keras, CatBoost, numba and a Hugging Face model
 
 test-model-clients: install ## the newest releases of the libraries that call models, against a local server
 	@sh .ci/model-clients
-	.venv-model-clients/bin/python -m pytest --timeout 600 $(addprefix tests/model_calls/test_,libraries.py bad_responses.py prices.py)
+	.venv-model-clients/bin/python -m pytest --timeout 600 $(addprefix tests/model_calls/test_,libraries.py bad_responses.py prices.py) \
+		tests/worker/test_model_settings.py
 
 test-frameworks: install ## tools under the newest agent frameworks, from environments of their own
 	@sh .ci/frameworks
-	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py
+	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
+		tests/worker/test_model_settings.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
 		tests/agents/test_hosts.py

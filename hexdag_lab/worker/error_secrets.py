@@ -11,6 +11,7 @@ from typing import Any
 
 from ..core.base.secrets import secrets_among
 from ..core.dag.code.own_code import is_library_file
+from . import model_settings
 
 MAX_DEPTH = 3  #: levels of dicts and modules below a variable, as in `config["db"]["password"]`
 MAX_ITEMS = 500  #: of one namespace or dict; a larger one holds data
@@ -19,6 +20,7 @@ MAX_ITEMS = 500  #: of one namespace or dict; a larger one holds data
 def secrets_near(error: BaseException) -> list[str]:
     """Return the secrets in the environment, and in the variables of the user's code that an error has passed."""
     found = secrets_among(dict(os.environ))
+    found += model_settings.secrets()
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     own = [frame for frame in frames if not is_library_file(frame.f_code.co_filename)]
     namespaces = {id(frame.f_globals): frame.f_globals for frame in own}

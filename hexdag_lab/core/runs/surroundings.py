@@ -13,6 +13,7 @@ from ..base.codec import record
 from ..base.wording import first_few
 
 MOST_NAMES = 5  #: that one sentence lists
+NOT_COPIED = b""  #: in place of the pickle of a setting that has none
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,8 +57,13 @@ class Surroundings:
             yield RunNotice(f"variables {names}", f"{text}; set them where the workers start")
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
-                text = f"nodes do not see this program's settings of {library} ({first_few(names, MOST_NAMES)})"
-                yield RunNotice(f"{library} {names}", f"{text}; set them inside the node")
+                yield _missing_settings(library, names)
+
+    def not_copied(self) -> Iterator[RunNotice]:
+        """Yield a notice for the settings that even the lab's own workers lack."""
+        for library, values in self.settings.items():
+            if names := [key for key, value in values.items() if value == NOT_COPIED]:
+                yield _missing_settings(library, names)
 
     def _lacks(self, found: WorkerSurroundings, variable: str) -> bool:
         if variable in self.environment:
@@ -83,6 +89,11 @@ class RunNotice:
     key: str
     text: str
     if_seeded: str = ""
+
+
+def _missing_settings(library: str, names: list[str]) -> RunNotice:
+    text = f"nodes do not see this program's settings of {library} ({first_few(names, MOST_NAMES)})"
+    return RunNotice(f"{library} {names}", f"{text}; set them inside the node")
 
 
 def _mark(name: str, value: str | bytes) -> str:

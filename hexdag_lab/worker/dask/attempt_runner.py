@@ -201,6 +201,8 @@ class AttemptRunner:
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
                 say(here(of_main_thread=False).described())
+            for notice in wanted.not_copied() if wanted else ():
+                say(notice)
             has_files = wanted is not None or self._topic in labs_here
             with nullcontext() if has_files else sent_modules(scope, files):
                 return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)

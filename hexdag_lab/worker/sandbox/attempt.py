@@ -261,13 +261,16 @@ class _ConfinedAttempt:
         modules = self._inline(confined.modules, "the project's modules")
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
         for_child = for_child._replace(first_fold=self._first_fold_rule())
+        library_settings = around.settings if around else settings.read(of_main_thread=False)
+        if self._sandbox is not None:
+            library_settings = settings.without_keys(library_settings)
         return Job(
             task=task._replace(inputs=inputs, confined=for_child, calls=None, steps=self._recorded_actions()),
             code=code,
             modules={} if modules is None else json.loads(modules.inline or b""),
             environment=self._variables,
             path=around.path if around else tuple(sys.path),
-            settings=around.settings if around else settings.read(of_main_thread=False),
+            settings=library_settings,
             readable=None if self._withheld is None else self._withheld.readable,
             home=self._home,
             threads=self._world.threads.share() if self._world.threads else ALL,

@@ -1,6 +1,7 @@
 """Reads and sets the global settings of pandas, scikit-learn and matplotlib. It never imports one of them.
 
 Only settings that differ from a library's defaults are copied. A worker sets them when the library is imported.
+Those of `model_settings` travel with them.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from typing import Any, Protocol
 import cloudpickle
 
 from ...import_hooks import after_import
+from .. import model_settings
 
 BACKEND = "agg"  #: of matplotlib on a worker, because a GUI needs the main thread
 _log = logging.getLogger(__name__)
@@ -150,12 +152,21 @@ def remember_main_thread() -> None:
 
 
 def read(*, of_main_thread: bool) -> dict[str, dict[str, bytes]]:
-    """Return the changed settings of the imported libraries. Values that cannot be pickled are left out."""
+    """Return the changed settings of the imported libraries, each as a pickle."""
     found = {name: values for name in _KINDS if (values := _changed(name)) is not None}
     if of_main_thread and "sklearn" in found:
         remember_main_thread()
         found["sklearn"] = found["sklearn"] or dict(_in_main_thread)
-    return {name: _each(cloudpickle.dumps, values) for name, values in found.items()}
+    pickled = {name: _each(cloudpickle.dumps, values) for name, values in found.items()}
+    return pickled | model_settings.read()
+
+
+def without_keys(found: Mapping[str, Mapping[str, bytes]]) -> dict[str, Mapping[str, bytes]]:
+    """Return the settings that cannot hold a key."""
+    kept = dict(found)
+    for library in found.keys() - _KINDS.keys():
+        kept[library] = {name: data for name, data in found[library].items() if name in model_settings.SWITCHES}
+    return kept
 
 
 def _each(convert: Callable[[Any], Any], values: Mapping[str, Any]) -> dict[str, Any]:
@@ -174,6 +185,7 @@ class WorkerSettings:
     def __init__(self) -> None:
         self._wanted: Mapping[str, Mapping[str, bytes]] = {}
         self._set: dict[str, dict[str, Any]] = {}  # by library, its state after the wanted settings were set
+        self._of_models = model_settings.WorkerModelSettings()
         for name in _KINDS:
             after_import(name, lambda module: self._apply(module.__name__))
 
@@ -181,6 +193,7 @@ class WorkerSettings:
         """Set these settings, undo all others, and close all figures."""
         if wanted is not self._wanted:
             self._wanted, self._set = wanted, {}
+            self._of_models.apply(wanted)
         if (figures := sys.modules.get("matplotlib._pylab_helpers")) is not None and figures.Gcf.figs:
             figures.Gcf.destroy_all()
         for name in _KINDS:

@@ -105,6 +105,19 @@ def test_only_named_variables_arrive_and_those_of_the_run_come_first(monkeypatch
     assert confined(variables, sandbox=None).value[0]["DUMMY_SECRET"] == "worker"
 
 
+@pytest.mark.slow
+def test_a_key_in_the_settings_of_a_library_stays_outside(monkeypatch):
+    def key():
+        import openai
+
+        return openai.api_key
+
+    monkeypatch.setattr("openai.api_key", "of-the-owner")
+    assert confined(key, around=here()).value is None
+    assert confined(key).value is None
+    assert confined(key, sandbox=None).value == "of-the-owner"
+
+
 def test_a_refusal_names_the_sandbox_and_the_network_can_be_allowed() -> None:
     def connect(port: int) -> bool:
         import ssl
