@@ -104,3 +104,19 @@ def test_a_colleague_rejects_one_call_and_approves_the_rest(lab, pages):
         order = calls[0].step.arguments["order"]
         expect(page.locator(".decided summary")).to_contain_text(f"order: {order}", timeout=30_000)
     assert pages.errors == []
+
+
+@pytest.mark.parametrize("width", [390, 1200])
+def test_a_row_shows_its_item_as_one_line_of_text(lab, address, pages, width):
+    @hx.node(each="tickets")
+    def work(ticket):
+        return refund(len(ticket))
+
+    start(lab, work, tickets=["Bed B16 looks dry", MARKUP + " and so on" * 50])
+    page = pages.open(address, viewport={"width": width, "height": 800})
+    lines = page.locator(".item-preview")
+    expect(lines).to_have_count(2, timeout=90_000)
+    short, long = (lines.filter(has_text=text).bounding_box() for text in ("Bed B16 looks dry", MARKUP))
+    assert long["height"] == short["height"]
+    assert long["x"] + long["width"] <= width
+    assert pages.errors == []

@@ -11,10 +11,12 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
 from hexdag_lab.runtime.agents.notices import as_message, linked, notices
 from hexdag_lab.runtime.agents.notifier import Notifier
+from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.notebook import node_outputs
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
+from hexdag_lab.views.session.run_screen import RunScreen
 from hexdag_lab.views.web.api import state_of
 from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start, suspended, until
 from tests.views.test_answer_api import posted
@@ -142,6 +144,88 @@ def test_a_row_leads_to_the_conversation_of_its_item_which_is_asking(lab, screen
     assert [row["state"] for row in screen.parts["item_table"]["rows"]] == ["asking", "asking"]
     assert screen.parts["calls"]["node"]["total"] == 2
     assert "not signed in" in screen_of(None).conversation(call=b.id).error
+
+
+def previews_on(card):
+    return {row["item"]: row.get("item_preview", "") for row in card["calls"]["rows"]}
+
+
+def test_a_waiting_call_has_one_line_of_its_item_without_secrets(lab, screen_of):
+    long = "z" * 130 + " https://ann:"
+    orders = ["Bed B16\nlooks\u202edry", {"bed": 2, "password": "hunter2345"}, long + "s3cret" * 9 + "@shop"]
+    lines = {"0": "Bed B16 looks dry", "1": '{"bed": 2, "password": "<hidden>"}', "2": long + "<hidden>@shop"}
+    run = start(lab, work, orders=orders)
+    first, *_ = calls_of(lab, 3)
+    suspended(run)
+    cell, inbox, review = screen_of(only=run), screen_of(page="Decide"), screen_of(page="Review", proposal=first.id)
+    assert previews_on(*until(cell.cards).values()) == lines
+    assert previews_on(*until(lambda: inbox.parts.get("decide"))["cards"]) == lines
+    assert previews_on(until(lambda: review.parts.get("review"))["card"]) == {"0": lines["0"]}
+
+
+@pytest.mark.parametrize(
+    ("of_list", "of_map", "viewer"), [(False, None, ME), (None, False, ME), (len, None, ME), (None, None, "scout")]
+)
+def test_a_call_has_no_preview_if_its_item_or_its_arguments_are_hidden(lab, screen_of, of_list, of_map, viewer):
+    @hx.node(preview=of_list)
+    def orders():
+        return ["of-ann"]
+
+    @hx.node(each="orders", preview=of_map)
+    def work(order):
+        return refund(7)
+
+    lab.add_agent(hx.Agent("scout"))
+    run = start(lab, orders, work)
+    suspended(run)
+    assert "of-ann" not in str(until(screen_of(viewer, only=run).cards))
+
+
+def test_a_preview_is_that_of_its_call_after_the_list_has_changed(lab, screen_of):
+    @hx.node
+    def orders(letters="AB"):
+        return list(letters)
+
+    run = start(lab, orders, work)
+    suspended(run)
+    run.set_params("orders", {"letters": "CBA"})
+    requests(lab, 3)
+    suspended(run)
+    card, *_ = until(screen_of(only=run).cards).values()
+    assert sorted(row["item_preview"] + row["arguments"][0]["text"] for row in card["calls"]["rows"]) == [
+        "AA",
+        "BB",
+        "CC",
+    ]
+
+
+def test_a_call_does_not_show_the_item_that_has_taken_its_position(lab, screen_of, book):
+    @hx.node
+    def orders(letters="AB"):
+        return list(letters)
+
+    @hx.node(each="orders", concurrency=1)
+    def work(order, book):
+        if order == "C":
+            pass_gate(book)
+        return order == "B" and refund(order)
+
+    run = start(lab, orders, work, book=book)
+    suspended(run)
+    run.set_params("orders", {"letters": "CDAB"})
+    until(lambda: any(row.item == "C" for row in run.items("work")))
+    card, *_ = until(screen_of(only=run).cards).values()
+    open_gate(book)
+    assert previews_on(card) == {"1": ""}
+
+
+def test_a_card_does_not_go_through_its_map_again_for_the_same_calls(lab, monkeypatch):
+    run = start(lab, work, orders={"kettle": "it leaks"})
+    suspended(run)
+    screen = RunScreen(run, ME, lambda _: None)
+    screen.parts()
+    monkeypatch.delattr(ShownItems, "update")
+    assert previews_on(*screen.parts()["decisions"]) == {"kettle": "it leaks"}
 
 
 def booking(seat):

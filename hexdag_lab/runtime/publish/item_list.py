@@ -210,7 +210,7 @@ class ItemReader:
     ) -> ItemList:
         """Return the items of a node. `asking` are the passes that wait for people."""
         unreadable = self.update(rec, read)
-        held = {position for position in map(self._position_of, asking) if position is not None}
+        held = {position for position in map(self.position_of, asking) if position is not None}
         positions = {state: self._positions[state] - held for state in FIRST} | {"asking": held}
         states = [state for state in FIRST if _still_holds(state, rec)]
         total = _total(rec)
@@ -224,7 +224,7 @@ class ItemReader:
         """Whether the items are known to be those of a dict."""
         return any(ids.key for ids in islice(self.ids.values(), 1))
 
-    def _position_of(self, place: StepPlace) -> int | None:
+    def position_of(self, place: StepPlace) -> int | None:
         if place.root in self.positions_of_scopes:
             return self.positions_of_scopes[place.root]
         # An item that follows quick ones starts before it is reported.

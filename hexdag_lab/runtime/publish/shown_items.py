@@ -14,6 +14,7 @@ from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
 from ...core.dag.code_change import same_node
 from ...core.machine.explain.work import version_at_end
 from ...core.machine.state import RunState
+from ...core.machine.steps.record import StepEntry
 from ...core.runs.items import ItemRow
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
@@ -245,6 +246,17 @@ class ShownItems:
         if (shaped := self._whole or self._source) is not None:
             return key_text(shaped.key(position))
         return self._list.at(position).key or str(position)
+
+    def item_of(self, step: StepEntry) -> Any:
+        """Return the item that waits at a step, or `ABSENT`."""
+        place = step.intent.place
+        if step.pass_id[0] == self._rec.fence:
+            position = self._reader.position_of(place)
+        else:  # the list may have changed since, so its position of then says nothing
+            position = self._reader.positions_of_scopes.get(place.root)
+        if position is None or position >= len(self):
+            return ABSENT
+        return self.items[position]
 
     def failure(self, position: int) -> ItemRow | None:
         return self._list.at(position) if self.errors[position] else None

@@ -1,5 +1,7 @@
 """The types of the card on which people decide calls of tools. No text in them is markup."""
 
+from typing import NotRequired
+
 from typing_extensions import TypedDict
 
 
@@ -25,6 +27,7 @@ class ToolCallRow(TypedDict):
     Attributes:
         id: That of its proposal.
         item: Empty outside a map.
+        item_preview: The beginning of that item, while the call waits and if screens may show it.
         arguments: Null if the viewer may not read them.
         why_person: Why only people decide it, if the policy would not say so.
         done_before: If it is off the record, the actions that have run before it.
@@ -37,6 +40,7 @@ class ToolCallRow(TypedDict):
 
     id: str
     item: str
+    item_preview: NotRequired[str]
     arguments: list[ArgumentData] | None
     why_person: str
     done_before: list[str]

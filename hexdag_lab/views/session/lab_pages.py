@@ -39,6 +39,7 @@ from ..render.svg import dag_svg
 from ..render.versions import side_by_side
 from .expired import MOST_RUNS, Renewals
 from .inbox import inbox_groups
+from .item_previews import ItemPreviews
 from .run_screen import receipt_of
 from .user_session import UserSession
 
@@ -57,6 +58,7 @@ class LabPages:
         self._standings: dict[str, Any] = {}
         self._overruled: dict[str, str] = {}  # by proposal; each may need an old run to be read
         self._changed_items = ChangedItemLists()
+        self._item_previews = ItemPreviews()
         self._looked = -TRUST_INTERVAL
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
@@ -76,6 +78,7 @@ class LabPages:
                 is_unopposed = not tally.is_opposed(state, proposal, viewer)  # one click must not pass over a no
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
                     alike.append(proposal.id)
+        self._item_previews.add_to(cards, lambda run: self._lab.open_run(run).view)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past, run_by_proposal = [], {}
         for row in list(rows)[-MOST_RUNS:]:

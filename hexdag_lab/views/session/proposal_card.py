@@ -13,6 +13,7 @@ from ..model.questions import asked
 from ..model.tool_calls import grouped
 from ..render.proposal import graph_svg
 from .conversations import Conversations
+from .item_previews import ItemPreviews
 from .review_pages import ReviewPages
 from .run_parts import RunPart
 from .run_screen import RunScreen
@@ -86,12 +87,14 @@ class RequestsPart(_DecidingPart):
     def __init__(self, user: UserSession, run: Run, node: str, send: SendToPage, *, warning: str = "") -> None:
         super().__init__(user, run, send, warning=warning)
         self._node = node
+        self._item_previews = ItemPreviews()
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         state = screen.run.feed.state
         viewer = self._user.viewer
         calls = (p for p in state.open_proposals() if p.call is not None and p.node == self._node)
         cards = [calls_decision(state, group, time.time(), viewer) | {"live": True} for group in grouped(state, calls)]
+        self._item_previews.add_to(cards, lambda _: screen.run.view)
         questions = [question for question in asked(state, viewer) if question["node"] == self._node]
         return {**super()._parts(screen), "decisions": cards, "questions": questions}
 

@@ -41,6 +41,7 @@ from ..render import versions
 from .call_lists import CallLists
 from .expired import Renewals
 from .item_pages import ItemPages
+from .item_previews import ItemPreviews
 
 MOST_DECIDED = 20  #: decided proposals beside the open ones
 MOST_SPANS = 2000  #: attempts in the timeline, the latest ones and all that run
@@ -74,6 +75,7 @@ class RunScreen:
         self.compared = (0, 0)
         self.items = ItemQuery(node="")
         self._item_pages = ItemPages()
+        self._item_previews = ItemPreviews()
         self.calls = CallLists()
 
     @property
@@ -138,7 +140,7 @@ class RunScreen:
         return {
             "run": head, "questions": asked(state, self._viewer) if moment.live else [],
             "discussion": self._thread.data(state),
-            "decisions": self._decisions(moment), "final_results": final_results(view),
+            "decisions": self._decisions(moment, view), "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found), **self._calls(moment, view), **self.item_parts(view),
@@ -211,11 +213,12 @@ class RunScreen:
             self._call_labels = calls
             self._send(message)
 
-    def _decisions(self, moment: Moment) -> list[dict[str, Any]]:
+    def _decisions(self, moment: Moment, view: RunView) -> list[dict[str, Any]]:
         """The open proposals, and the latest decided ones."""
         state = moment.state
         found = decided(state, MOST_DECIDED)
         cards = [self._open_card(state, group, moment.now) for group in grouped(state, state.open_proposals())]
+        self._item_previews.add_to(cards, lambda _: view)
         cards += [self._decided_card(state, proposal, moment.now) for proposal in found]
         self._decided = {proposal.id: self._decided[proposal.id] for proposal in found}
         if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):

@@ -1441,6 +1441,7 @@ export interface ToolCallsData {
  * Attributes:
  *     id: That of its proposal.
  *     item: Empty outside a map.
+ *     item_preview: The beginning of that item, while the call waits and if screens may show it.
  *     arguments: Null if the viewer may not read them.
  *     why_person: Why only people decide it, if the policy would not say so.
  *     done_before: If it is off the record, the actions that have run before it.
@@ -1453,6 +1454,7 @@ export interface ToolCallsData {
 export interface ToolCallRow {
   id: string;
   item: string;
+  item_preview?: string;
   arguments: ArgumentData[] | null;
   why_person: string;
   done_before: string[];

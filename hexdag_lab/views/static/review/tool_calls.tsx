@@ -295,6 +295,15 @@ function Row({ row, names, ticked, unfolded }: Marks & { row: ToolCallRow; names
           )}
         </td>
       </tr>
+      {row.item_preview && (
+        <tr role="row">
+          <td role="cell" colSpan={names.length + OTHER_COLUMNS} class="below">
+            <div class="item-preview dim" title={row.item_preview}>
+              Item: <bdi>{row.item_preview}</bdi>
+            </div>
+          </td>
+        </tr>
+      )}
       {(row.why_person || isOpened) && (
         <tr role="row">
           <td role="cell" colSpan={names.length + OTHER_COLUMNS} class="below">

@@ -1,0 +1,62 @@
+"""`ItemPreviews`: tells the approver of a waiting call which item it is for, as far as the table of items would."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ...core.base.errors import HexdagError
+from ...runtime.publish.run_view import RunView
+from ...runtime.publish.shown_items import ShownItems
+from ..model.item_fields import preview_line
+from ..model.tool_data import ToolCallRow
+
+
+class ItemPreviews:
+    """Those of one screen. It reads blobs, and keeps a map's items only while that has a card."""
+
+    def __init__(self) -> None:
+        self._maps: dict[tuple[str, str], _MapPreviews] = {}
+
+    def add_to(self, cards: Iterable[Mapping[str, Any]], view_of: Callable[[str], RunView]) -> None:
+        """Give the rows of waiting calls their `item_preview`. `view_of` takes the id of a run."""
+        known, self._maps = self._maps, {}
+        for card in cards:
+            if "calls" not in card or card["decided_at"] is not None:
+                continue
+            rows = [row for row in card["calls"]["rows"] if row["item"] and row["arguments"] is not None]
+            if not rows:
+                continue
+            run, node = card["run"], card["calls"]["node"]
+            previews = self._maps.setdefault((run, node), known.get((run, node)) or _MapPreviews(node))
+            with suppress(HexdagError, OSError):  # a call can be decided without its preview
+                previews.add_to(rows, view_of(run))
+
+
+class _MapPreviews:
+    def __init__(self, node: str) -> None:
+        self._node = node
+        self._items: ShownItems | None = None
+        self._version = 0
+        self._lines: dict[str, str] = {}  # by proposal
+
+    def add_to(self, rows: list[ToolCallRow], view: RunView) -> None:
+        if view.state.version != self._version:  # it may hide the items
+            self._version = view.state.version
+            self._lines = {}
+        if missing := {row["id"] for row in rows} - self._lines.keys():  # reading goes through the whole map
+            self._read(missing, view)
+        for row in rows:
+            row["item_preview"] = self._lines.get(row["id"], "")
+
+    def _read(self, proposals: set[str], view: RunView) -> None:
+        if self._node not in view.dag:
+            return
+        if self._items is None:
+            self._items = ShownItems(view, self._node)
+        else:
+            self._items.update(view)
+        for step in view.state.steps.waiting_in(self._node):
+            if step.request in proposals and (line := preview_line(self._items.item_of(step))):
+                self._lines[step.request] = line
