@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from hexdag_lab.views.render.module import bundle_text
+from tests.runtime.kit import until
 
 from .conftest import Pages
 
@@ -222,9 +223,13 @@ def test_following_keeps_what_runs_in_view(page: Any) -> None:
     for _ in range(8):
         page.keyboard.press("+")
     page.get_by_role("button", name="Follow").click()
-    frames = page.evaluate("stats().frames")
     tell(page, {"t": "delta", "seq": 2, "head": graph()["head"], "nodes": [[2, DONE, 12, 1], [0, RUNNING, 13, 0]]})
-    page.wait_for_function(f"stats().frames > {frames + 1}")
+
+    def node_in_the_middle():
+        canvas(page).click()
+        return words(page)
+
+    until(lambda: node_in_the_middle() == "board: running, wave 3")
 
 
 def test_a_new_version_moves_nothing_that_has_kept_its_place(page: Any) -> None:
