@@ -101,7 +101,8 @@ class _ClientCopy:
         self._client = client
 
     def __reduce__(self) -> tuple[Any, ...]:
-        client, openai = self._client, sys.modules["openai"]
+        client = self._client
+        openai = sys.modules["openai"]
         options = {name: getattr(client, name) for name in ("organization", "project", "timeout", "max_retries")}
         options["base_url"] = str(client.base_url)
         options["api_key"] = getattr(client, "_api_key_provider", None) or client.api_key
@@ -140,15 +141,15 @@ def _settings_of(library: str) -> dict[str, _Setting]:
 
 def read() -> dict[str, dict[str, bytes]]:
     """Return the settings that differ from the defaults, by library, each as a pickle or as `NOT_COPIED`."""
-    found: dict[str, dict[str, bytes]] = {}
+    changed: dict[str, dict[str, bytes]] = {}
     for library in _LIBRARIES:
         for name, setting in _settings_of(library).items():
             if setting.value not in setting.defaults:
-                found.setdefault(library, {})[name] = _pickled(setting.to_copy(setting.value))
-    return found
+                changed.setdefault(library, {})[name] = _to_pickle(setting.to_copy(setting.value))
+    return changed
 
 
-def _pickled(value: Any) -> bytes:
+def _to_pickle(value: Any) -> bytes:
     if value is _STAYS_HERE:
         return NOT_COPIED
     try:

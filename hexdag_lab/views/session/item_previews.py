@@ -21,14 +21,16 @@ class ItemPreviews:
 
     def add_to(self, cards: Iterable[Mapping[str, Any]], view_of: Callable[[str], RunView]) -> None:
         """Give the rows of waiting calls their `item_preview`. `view_of` takes the id of a run."""
-        known, self._maps = self._maps, {}
+        known = self._maps
+        self._maps = {}
         for card in cards:
             if "calls" not in card or card["decided_at"] is not None:
                 continue
             rows = [row for row in card["calls"]["rows"] if row["item"] and row["arguments"] is not None]
             if not rows:
                 continue
-            run, node = card["run"], card["calls"]["node"]
+            run = card["run"]
+            node = card["calls"]["node"]
             previews = self._maps.setdefault((run, node), known.get((run, node)) or _MapPreviews(node))
             with suppress(HexdagError, OSError):  # a call can be decided without its preview
                 previews.add_to(rows, view_of(run))
