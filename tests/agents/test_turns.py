@@ -106,6 +106,34 @@ def test_a_hold_lasts_until_the_revision_is_decided(lab):
     assert run.wait(20)["publish"] == ["0 words on pumps", "2 words on pumps"]
 
 
+def start_with_stubborn_scout(lab, **options):
+    def check(context):
+        return context.change().add_node(hx.NodeSpec("check", write)).add_edge("check", "publish")
+
+    def watch(event, context):
+        return check(context) if (event.kind, event.node) == ("NodeSucceeded", "write") else None
+
+    lab.add_agent(hx.Agent("scout", on_event=watch, holds=True, reply=lambda _, context: check(context)))
+    return lab.start(hx.Dag.of(write, publish), inputs={"topic": "pumps"}, **options)
+
+
+@pytest.mark.parametrize(("choices", "texts"), [(["approve"], 2), (["reject"], 1), (["request_changes"] * 3, 1)])
+def test_an_unchanged_revision_goes_back_to_the_person_and_the_hold_lasts(lab, choices, texts):
+    run = start_with_stubborn_scout(lab)
+    for choice in ["request_changes", *choices]:
+        [waiting] = run.wait_for_inbox(timeout=20)
+        assert run.nodes["publish"].state == "READY"
+        waiting.vote(lab.owner, choice, reason="longer")
+    assert len(run.wait(20)["publish"]) == texts
+
+
+def test_agents_do_not_vote_again_on_an_unchanged_revision(lab):
+    lab.add_agent(hx.Agent("reviewer", vote=ask_for_more))
+    run = start_with_stubborn_scout(lab, policy=hx.Majority())
+    run.wait(20)
+    assert [check.rule for check in proposal(run, 2).checks if not check.ok] == ["same-plan"]
+
+
 @pytest.mark.parametrize("choice", ["approve", "reject"])
 def test_a_persons_decision_ends_a_revision_that_a_reviewer_asked_for(lab, choice):
     gate = threading.Event()

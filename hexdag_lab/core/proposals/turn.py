@@ -21,6 +21,7 @@ class AgentTurn(NamedTuple):
 
     - If two planners propose, the first plan or repair that is applied supersedes its rival.
     - A revision that is under way is dropped when the proposal is applied, or a person rejects it.
+    - If a person has asked for changes and the revision has none, it is put to the vote again.
     - If the lab restarts during a turn, the agent is asked again. If the money runs out, raise the budget, and tell it
       to go on.
     - In a live run with a goal, the nodes of the lab's catalog run only as part of a plan. Define them before that run

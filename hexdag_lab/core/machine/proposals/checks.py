@@ -18,6 +18,7 @@ from ...runs.inputs import inputs_after
 from ...runs.plan import Plan, plan
 from ...runs.run import SETTLED
 from ...votes.agent import EXECUTOR, Seat
+from ...votes.ballot import Choice
 from ..budget.limits import changed, counts_dollars, wanted
 from ..execution.attempts import capable, cut_off
 from ..state import RunState
@@ -156,6 +157,7 @@ def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
 
     An applied change of nodes or edges can only come again if it was undone since, and that is allowed."""
     nodes, edges = set(proposal.changeset.nodes), set(proposal.changeset.edges)
+    is_revision = bool(proposal.in_reply_to) and state.discussion.is_revising([proposal.in_reply_to])
     for old in state.proposals.values():
         if old.by != proposal.by or not (old.changes_graph and proposal.changes_graph):
             continue
@@ -164,10 +166,18 @@ def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
         repeats = old.state is ProposalState.APPLIED and not (nodes or edges)
         if not (voted_down or undecided or repeats):
             continue
+        if is_revision and voted_down and _is_sent_back(old):
+            continue  # the person may prefer it to nothing, so held nodes must not go on without their word
         same = set(old.changeset.nodes) == nodes and set(old.changeset.edges) == edges
         if same and old.changeset.digest == proposal.changeset.digest:
             return old
     return None
+
+
+def _is_sent_back(proposal: Proposal) -> bool:
+    """Whether a person has asked for changes, and none has rejected it."""
+    choices = {ballot.choice for ballot in proposal.ballots_of_people}
+    return Choice.REQUEST_CHANGES in choices and Choice.REJECT not in choices
 
 
 def _budget(state: RunState, rebased: Changeset, made: Plan, effect: Effect, at: float, new: bool) -> list[Check]:
