@@ -168,7 +168,7 @@ def secrets() -> Iterator[str]:
                 yield from secrets_among({name: setting.value})
 
 
-class _Change(NamedTuple):
+class _AppliedSetting(NamedTuple):
     setting: _Setting
     old: Any
     new: Any
@@ -181,7 +181,7 @@ class WorkerModelSettings:
 
     def __init__(self) -> None:
         self._wanted: dict[str, Mapping[str, bytes]] = {}
-        self._changes: dict[str, list[_Change]] = {}
+        self._changes: dict[str, list[_AppliedSetting]] = {}
 
     def apply(self, wanted: Mapping[str, Mapping[str, bytes]]) -> None:
         """Replace the settings of the last call with these."""
@@ -204,7 +204,7 @@ class WorkerModelSettings:
             if data == NOT_COPIED:
                 continue
             try:
-                change = _Change(setting, setting.value, pickle.loads(data))
+                change = _AppliedSetting(setting, setting.value, pickle.loads(data))
                 setattr(setting.owner, setting.attribute, change.new)
             except Exception as error:  # pickles run users' code
                 _log.warning("cannot copy the setting %s of %s: %s", name, library, type(error).__name__)
