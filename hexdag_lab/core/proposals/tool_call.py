@@ -25,6 +25,7 @@ class ProposedCall:
         done_before: If it is off the record, the actions that its scope has run before, a line for each.
         is_private: Whether its node, or one above it, has `preview=False`.
         earlier_run: The latest earlier run in which an equal call has run; empty if none is known.
+        injected: The plain data that a framework hands to the tool, such as `ctx.deps`, in the form of `arguments`.
     """
 
     node: str
@@ -38,10 +39,11 @@ class ProposedCall:
     done_before: tuple[str, ...] = ()
     is_private: bool = False
     earlier_run: str = ""
+    injected: str = ""
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""
-        return replace(self, arguments="", done_before=())
+        return replace(self, arguments="", injected="", done_before=())
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)

@@ -14,7 +14,8 @@ from ..base.limits import MOST_ANSWER
 from ..base.wording import shortened
 
 MOST_FAULTS = 5  #: that a refusal names
-WAS_DONE, RUN_AGAIN = "it was done", "run it again"  #: the options of a question about an action
+#: The options of a question about an action.
+WAS_DONE, RUN_AGAIN, HAS_FAILED = "it was done", "run it again", "it failed"
 
 
 @record
@@ -29,6 +30,8 @@ class Ask:
     item     in a map, the position or key of the item that asks;  needs_person  no agent may answer
     takes_result  an answer may also be {"it was done": the result of the action}
     step     the id of the tool call that it is about; `text` leaves out its arguments, which only people may read
+    cause    identifies why that call is in doubt. A node's questions with one cause share a card
+    covers_all  whether the answer holds for all calls of its node with that cause, also for those still to come
     """
 
     text: str
@@ -43,6 +46,8 @@ class Ask:
     needs_person: bool = False
     takes_result: bool = False
     step: str = ""
+    cause: str = ""
+    covers_all: bool = False
 
 
 @record

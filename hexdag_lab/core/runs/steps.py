@@ -68,6 +68,12 @@ class StepIntent:
         is_quiet: Whether the other tasks of its scope have had time to repeat their steps.
         gone_items: The items of its map that have acted and are gone, if there are new ones.
         ends_attempt: Whether a question without an answer ends the attempt, instead of waiting in place.
+        is_keyed: Whether its item is named by the key of a dict.
+        shared_inputs: Identifies the inputs without that item's value; empty if the tool may read that value unseen.
+        identity: Identifies the call without its count, which is `number`. See `step_key`.
+        injected: The plain data that a framework has handed to the tool, in the form of `arguments`.
+        injected_ids: Identify the fields of that data. `subject` identifies all that are not clocks or the like.
+        settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
     """
 
     id: str
@@ -89,6 +95,14 @@ class StepIntent:
     gone_items: tuple[str, ...] = ()
     ask: Ask | None = None
     ends_attempt: bool = False
+    is_keyed: bool = False
+    shared_inputs: str = ""
+    identity: str = ""
+    number: int = 0
+    injected: str = ""
+    injected_ids: tuple[str, ...] = ()
+    subject: str = ""
+    settings: str = ""
 
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""

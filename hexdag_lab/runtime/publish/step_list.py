@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ...core.base.safe_text import safe_line
@@ -34,6 +34,7 @@ class RecordedStep:
         id: Unique in its run.
         request: The id of the proposal or question that it waits for, or that has decided it.
         why_no_text: Why its arguments or its result are not shown; empty if they are.
+        injected: The plain data that a framework has handed to a tool, such as `{"deps": "Ann"}`.
     """
 
     node: str
@@ -55,6 +56,7 @@ class RecordedStep:
     id: str = ""
     request: str = ""
     why_no_text: str = ""
+    injected: dict[str, Any] = field(default_factory=dict)
 
     @property
     def caller(self) -> str:
@@ -90,6 +92,7 @@ def proposed_step(call: ProposedCall) -> RecordedStep:
         kind="tool",
         name=call.name,
         arguments=arguments,
+        injected=json.loads(call.injected or "{}"),
         state="waiting",
         is_action=True,
     )

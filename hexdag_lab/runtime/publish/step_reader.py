@@ -116,6 +116,7 @@ class StepReader:
             kind="tool",
             name=intent.name,
             arguments={} if why else json.loads(intent.arguments),
+            injected={} if why else json.loads(intent.injected or "{}"),
             replayed=entry.is_replay,
             seconds=0.0 if outcome is None or entry.is_replay else outcome.seconds,
             approved_by=entry.approved_by,

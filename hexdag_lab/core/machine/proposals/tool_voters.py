@@ -112,7 +112,7 @@ def visible_to(state: RunState, proposal: Proposal, viewer: str | None) -> Propo
     if proposal.call is None or proposal.electorate is None or seat is None or seat.human:
         return proposal
     if all(voter.id != viewer for voter in proposal.electorate.seats):
-        call = replace(proposal.call, item=None, scope="", arguments="", done_before=())
+        call = replace(proposal.call.without_text(), item=None, scope="")
         ballots = tuple(replace(ballot, reason="", proof=None) for ballot in proposal.ballots)
         return replace(proposal, call=call, ballots=ballots, judged=None)
     if viewer not in state.tools.awaited_reviewers(proposal):

@@ -226,6 +226,7 @@ class AnnouncedCall(AnnouncedStep):
             done_before=tuple(str(entry.intent) for entry in done_before),
             is_private=intent.is_private or _has_private_input(self.step.state, self.node),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
+            injected=intent.injected,
         )
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
