@@ -1,6 +1,7 @@
 // The styles of the diff, the table, the card and the page Review, for a shadow root.
 
 import TABLE from "../table/table.css";
+import WORDS from "../text/word_diff.css";
 import BASE from "./base.css";
 import CARD from "./card.css";
 import ROWS from "./changed_rows.css";
@@ -8,7 +9,7 @@ import DIFF from "./diff.css";
 import REVIEW from "./review.css";
 import TOOLS from "./tool_calls.css";
 
-export const DIFF_STYLE = BASE + DIFF;
+export const DIFF_STYLE = BASE + DIFF + WORDS;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
 export const CARD_STYLE = TABLE_STYLE + CARD + ROWS + TOOLS;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW;
