@@ -35,6 +35,9 @@ def test_items_are_listed_on_one_screen_shown_in_full_and_exported(shell):
     assert "60 // number" in items("--show", "0")
     items("--search", "word 29", "--export", "found.csv")
     assert (shell.home / "found.csv").read_text("utf-8-sig").count("word") == 200
+    items("--search", "word 29", "--export", "excel.csv", "--excel")
+    assert (shell.home / "excel.csv").read_bytes() == b"\xef\xbb\xbf" + (shell.home / "found.csv").read_bytes()
+    assert "--export FILE.csv" in items("--excel", code=2)
 
     assert "exists already" in items("--export", "found.csv", code=2)
     assert "result.share" in items("--sort", "share", code=2)

@@ -342,8 +342,11 @@ def test_a_command_lists_shows_and_exports_calls(url, tmp_path, capsys):
     calls("--item", "first", "--export", tmp_path / "calls.jsonl")
     assert json.loads((tmp_path / "calls.jsonl").read_text())["answer"] == ANSWER
     calls("--export", tmp_path / "calls.csv")
-    rows = list(csv.DictReader(Path(tmp_path, "calls.csv").read_text("utf-8-sig").splitlines()))
-    assert (tmp_path / "calls.csv").read_bytes().startswith(b"\xef\xbb\xbfnumber,")
+    rows = list(csv.DictReader(Path(tmp_path, "calls.csv").read_text("utf-8").splitlines()))
+    assert rows[0]["number"] == "0"
+    assert "only for a CSV file" in calls("--export", tmp_path / "excel.jsonl", "--excel", code=2)
+    calls("--export", tmp_path / "excel.csv", "--excel")
+    assert (tmp_path / "excel.csv").read_bytes().startswith(b"\xef\xbb\xbfnumber,")
     assert json.loads(rows[3]["tool_calls"]) == [{"name": "search", "arguments": {"q": "abc"}}]
     assert "exists already" in calls("--export", tmp_path / "calls.csv", code=2)
     assert "no node 'raed'" in calls("--node", "raed", code=2)

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.safe_text import quoted, safe_line
-from ...core.base.spreadsheet import write_csv
 from ...core.base.wording import counted, dollars
 from ...core.studies.terms import is_study, parent_of
 from ...lab import Lab
 from ...runtime.publish.call_list import FIGURES, CallList, ModelCall
+from ..csv_export import add_excel_flag, check_excel_flag, export_csv
 from ..parser import Commands, screen, watched
 from .studies import chosen_study
 
@@ -35,16 +35,18 @@ def add(commands: Commands) -> None:
     output = calls.add_mutually_exclusive_group()
     output.add_argument("--json", action="store_true", help="print the figures as JSON, without any text")
     output.add_argument("--export", metavar="FILE", help="write them with their text to a new .jsonl or .csv file")
+    add_excel_flag(calls)
 
 
 def _calls(options: argparse.Namespace) -> None:
+    check_excel_flag(options)
     with watched(options.store) as lab:
         calls = _calls_of(lab, options)
         numbers = [number for number, call in enumerate(calls) if _is_wanted(call, options)]
         if options.number is not None:
             numbers = [_checked_number(calls, options)]
         if options.export is not None:
-            _export(calls, numbers, Path(options.export))
+            _export(calls, numbers, Path(options.export), for_excel=options.excel)
         elif options.json:
             print(json.dumps([{"number": number, **calls[number].figures()} for number in numbers], default=repr))
         elif options.number is not None:
@@ -137,22 +139,20 @@ def wrapped(text: str) -> str:
     return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in text.split("\n"))
 
 
-def _export(calls: CallList, numbers: list[int], path: Path) -> None:
+def _export(calls: CallList, numbers: list[int], path: Path, *, for_excel: bool) -> None:
     if path.suffix not in (".jsonl", ".csv"):
         raise ValueError(f"--export writes .jsonl or .csv, not {path.name}; for example, use --export calls.jsonl")
     if path.exists():
         raise ValueError(f"{path} exists already; delete it, or choose another name")
     records = (_record(number, calls[number]) for number in numbers)
     escaped = 0
-    # A prompt may have half of a character, which becomes the escape that JSON has for it.
-    with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
-        if path.suffix == ".csv":
-            escaped = write_csv(file, _csv_rows(records))
-        else:
+    if path.suffix == ".csv":
+        escaped = export_csv(path, _csv_rows(records), for_excel=for_excel)
+    else:
+        # A prompt may have half of a character, which becomes the escape that JSON has for it.
+        with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
             file.writelines(f"{_as_json(record)}\n" for record in records)
     print(f"wrote {counted(len(numbers), 'call')} to {path}, with prompts and answers")
-    if path.suffix == ".csv":
-        print('in Python, open it with encoding="utf-8-sig"')
     if escaped:
         print(f"put ' before {counted(escaped, 'text')} that a spreadsheet would run; a .jsonl file has exact texts")
 

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...core.base.safe_text import quoted, safe_line
-from ...core.base.spreadsheet import write_csv
 from ...core.base.wording import counted, first_few
 from ...runtime.publish.item_list import FIRST
 from ...runtime.publish.shown_items import ShownItems
+from ..csv_export import add_excel_flag, check_excel_flag, export_csv
 from ..parser import Commands, screen, version, watched
 from .calls import wrapped
 
@@ -38,11 +38,13 @@ def add(commands: Commands) -> None:
     output.add_argument("--all", action="store_true", help="list all, and not only the first screen")
     output.add_argument("--show", metavar="ITEM", help="show the item with this position or key in full")
     output.add_argument("--export", metavar="FILE", help="write their whole values to a new .csv file")
+    add_excel_flag(items)
 
 
 def _items(options: argparse.Namespace) -> None:
     from ...views.model.item_table import ItemTable
 
+    check_excel_flag(options)
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
         listed = run.items(options.node)  # refuses any other node
@@ -60,7 +62,7 @@ def _items(options: argparse.Namespace) -> None:
         if (opened := table.opened()) is not None:
             _print_item(opened, options)
         elif options.export is not None:
-            _export(table, Path(options.export))
+            _export(table, Path(options.export), for_excel=options.excel)
         else:
             _print_list(table, options)
         for note in items.notes:
@@ -135,7 +137,7 @@ def _print_field(name: str, text: str) -> None:
     print(line)
 
 
-def _export(table: ItemTable, path: Path) -> None:
+def _export(table: ItemTable, path: Path, *, for_excel: bool) -> None:
     from ...views.session.item_pages import export_remark
 
     if path.suffix != ".csv":
@@ -143,6 +145,5 @@ def _export(table: ItemTable, path: Path) -> None:
     if path.exists():
         raise ValueError(f"{path} exists already; delete it, or choose another name")
     matching = table.matching()
-    with path.open("x", encoding="utf-8", newline="") as file:
-        escaped = write_csv(file, table.csv_rows(matching))
+    escaped = export_csv(path, table.csv_rows(matching), for_excel=for_excel)
     print(export_remark(len(matching), escaped))

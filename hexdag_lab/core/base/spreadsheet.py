@@ -12,9 +12,10 @@ _FORMULA = re.compile(r"[\t\r]|\s*[-+=@\uff0d\uff0b\uff1d\uff20]")  # East Asian
 _NEGATIVE_NUMBER = re.compile(r"-[0-9]+(\.[0-9]+)?")
 
 
-def write_csv(file: TextIO, rows: Iterable[Iterable[object]]) -> int:
+def write_csv(file: TextIO, rows: Iterable[Iterable[object]], *, for_excel: bool = True) -> int:
     """Write to a file that was opened as UTF-8 with `newline=""`. Return how many cells have got an apostrophe."""
-    file.write(BYTE_ORDER_MARK)
+    if for_excel:  # `csv.DictReader` takes the mark for a part of the first column's name
+        file.write(BYTE_ORDER_MARK)
     writer = csv.writer(file)
     escaped = 0
     for row in rows:
