@@ -123,6 +123,7 @@ class CallScope(Activity):
     ) -> None:
         place = None if scope is None else StepPlace(scope, next(attempt.passes), item, failures)
         super().__init__(place, outer, is_action=is_action)
+        self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
         self.refusals: dict[str, int] = defaultdict(int)
@@ -130,15 +131,17 @@ class CallScope(Activity):
     def of_item(self, item: Any, item_id: str, failures: int, *, scope: str | None = None) -> CallScope:
         return CallScope(self.attempt, item, item_id, failures, scope=scope)
 
-    def inside(self, call: str, *, is_action: bool) -> CallScope:
+    def inside(self, call: str, *, is_action: bool, earlier_tries: int = 0) -> CallScope:
         """A tool has its own counts, or its replay would shift those of its caller."""
         assert self.place is not None
         item_id, scope = f"{self.item_id}/{call}", f"{self.place.scope}/{call}"
-        return CallScope(self.attempt, self.item, item_id, self.failures, scope=scope, outer=self, is_action=is_action)
+        failures = self.failures + earlier_tries
+        return CallScope(self.attempt, self.item, item_id, failures, scope=scope, outer=self, is_action=is_action)
 
     def begin(self, request: ModelRequest) -> AttemptTicket | None:
         if os.getpid() != self.attempt.pid:  # a fork has no connection to the lab
             return None
+        self.has_called_model = True
         ticket = AttemptTicket(self, request)
         self.attempt.put(ticket)
         return ticket

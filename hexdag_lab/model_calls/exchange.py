@@ -31,7 +31,7 @@ _REJECTED = (400, 422)
 #: Errors before any byte is sent, by the names of their classes in httpx, requests and urllib3.
 _UNSENT = """ConnectError ConnectTimeout ConnectTimeoutError InvalidHeader InvalidProxyURL InvalidSchema InvalidURL
 LocalProtocolError NameResolutionError NewConnectionError PoolTimeout ProxyError SSLCertVerificationError
-UnicodeEncodeError UnsupportedProtocol"""
+UnicodeEncodeError UnsupportedProtocol ClientConnectorError ClientConnectorDNSError"""
 _UNREACHABLE = frozenset({*_UNSENT.split(), "ResponseError"})  # the last: urllib3 has retried after error statuses
 _without_usage: set[tuple[str, str]] = set()  # addresses and models that reject `stream_options`
 

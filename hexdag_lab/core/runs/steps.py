@@ -10,6 +10,8 @@ calls travel in the same reports: see `model_calls`.
 from __future__ import annotations
 
 import json
+from functools import lru_cache
+from hashlib import sha256
 from typing import Any, Literal, NamedTuple
 
 from ..base.codec import record
@@ -106,8 +108,17 @@ class StepIntent:
 
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""
-        has_other_params = self.params and other.params and self.params != other.params
-        return self.inputs == other.inputs and not has_other_params
+        if self.params and other.params and self.params != other.params:
+            return False
+        if self.subject and other.subject and self.subject != other.subject and not self.is_keyed:
+            return False
+        has_same_key = bool(self.shared_inputs) and self.shared_inputs == other.shared_inputs
+        return self.inputs == other.inputs or has_same_key
+
+    @property
+    def whole_digest(self) -> str:
+        """Identifies the tool, its arguments and the injected data that names its case."""
+        return self.digest + self.subject
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
@@ -121,6 +132,7 @@ class StepOutcome:
         value: Its result, or its exception; None if there is none, or if it could not be stored.
         error: Its exception in one line, the reasons for its rejection, or why its outcome or its value is missing.
         preview: The beginning of a result that screens do not read, because it is large or a pickle.
+        doubt: Why an action that has raised may have acted all the same.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
@@ -128,6 +140,7 @@ class StepOutcome:
     error: str = ""
     seconds: float = 0.0
     preview: str = ""
+    doubt: str = ""
 
     @property
     def fault(self) -> str:
@@ -175,7 +188,7 @@ class StepGrant(NamedTuple):
             "park" until a `Wake`, or announce the step "again" soon. "suspend": end the attempt with its question.
             "refuse": fail the scope. "stop": the attempt was replaced.
         call: The idempotency key of an action that is to run.
-        why: The reason to refuse or to stop.
+        why: The reason to refuse or to stop. For a replay, what the user should know about it.
     """
 
     kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop"]
@@ -206,6 +219,12 @@ class EarlierSteps(NamedTuple):
     acted: frozenset[str] = frozenset()
     asking: frozenset[str] = frozenset()
     recorded: tuple[tuple[StepIntent, StepOutcome], ...] = ()
+
+
+@lru_cache(maxsize=4096)
+def step_key(identity: str, number: int) -> str:
+    """Return the key of a call that has this many equal ones before it."""
+    return sha256(json.dumps((identity, number)).encode()).hexdigest()[:24]
 
 
 def call_text(name: str, arguments: str, most: int = MAX_CALL_TEXT) -> str:

@@ -135,14 +135,15 @@ class ItemCaller:
         node = self._node_scope
         label = item.key if type(item.key) in (int, str) else key_text(item.key)
         content = "" if item.id.startswith(UNSTABLE) else item.id.partition(".")[0]
+        is_keyed = item.scope != item.id
         if node.calls is None:  # a sandbox
             recorder = node.recorder and node.recorder.of_item(label, str(item.position), failures)
-            return StepScope(node.attempt, recorder, item_content=content, name=item.scope)
+            return StepScope(node.attempt, recorder, item_content=content, name=item.scope, is_keyed=is_keyed)
         calls = node.calls.of_item(label, item.id, failures, scope=item.scope)
         self._on_pass(item, calls)
         if item.scope.startswith(UNSTABLE):
             return StepScope(node.attempt, calls, item_content=None)
-        return StepScope(node.attempt, calls, item_content=content)
+        return StepScope(node.attempt, calls, item_content=content, is_keyed=is_keyed)
 
     async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> ItemOutcome:
         accesses = Accesses(own_process=False)

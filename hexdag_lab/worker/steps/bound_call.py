@@ -11,6 +11,7 @@ from weakref import WeakKeyDictionary
 
 from ...core.base.errors import SchemaError
 from .arguments import Undescribable, describe, digest_of, is_injected
+from .injected import Injection
 
 SELF = "self"  #: the name under which the object of a bound method counts
 #: The method through which an MCP client calls all tools, and the names that it has for the tool and its arguments.
@@ -109,6 +110,7 @@ class BoundCall:
         except TypeError as error:
             raise TypeError(f"{name}(): {error}") from None
         bound.apply_defaults()
+        self._bound = bound
         self._parameters = signature.parameters
         self._values = dict(bound.arguments)
         if (owner := owner_of(function)) is not None:
@@ -122,6 +124,31 @@ class BoundCall:
                 values |= values.pop(name)
         return values
 
+    def injections(self) -> list[Injection]:
+        found = (Injection(name, self._parameters.get(name), value) for name, value in self._flat().items())
+        return [each for each in found if is_injected(each.parameter, each.value)]
+
+    def own_arguments(self) -> dict[str, Any]:
+        """Return the arguments that are not injected."""
+        injected = {each.name for each in self.injections()}
+        return {name: value for name, value in self._flat().items() if name not in injected}
+
+    def with_values(self, values: Mapping[str, Any]) -> BoundCall:
+        """Return this call with other values for some of its arguments."""
+        bound = self._bound.signature.bind(*self._bound.args, **self._bound.kwargs)
+        others = dict(values)
+        for name, parameter in self._parameters.items():
+            if name in others:
+                bound.arguments[name] = others.pop(name)
+            elif parameter.kind is parameter.VAR_KEYWORD:
+                bound.arguments[name] = {**self._values[name], **others}
+        positional = [each for each in self._parameters.values() if each.kind is each.POSITIONAL_OR_KEYWORD]
+        # A decorator may look for an argument among the keywords, so those stay keywords.
+        if not self._given[0] and len(positional) == len(bound.args):
+            named = {each.name: bound.arguments[each.name] for each in positional}
+            return BoundCall(self.function, self.name, self.options, (), named | bound.kwargs)
+        return BoundCall(self.function, self.name, self.options, bound.args, bound.kwargs)
+
     def _call_with_some(self, callback: Callable[..., Any]) -> Any:
         parameters = inspect.signature(callback).parameters
         if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
@@ -134,7 +161,11 @@ class BoundCall:
         if not callable(approve):
             return approve
         try:
-            return bool(self._call_with_some(approve))
+            verdict = self._call_with_some(approve)
+            if verdict is None:
+                fix = "If a branch lacks its return, add it; otherwise return False"
+                log(f"{self.name} runs without a vote, because its approve= has returned None. {fix}")
+            return bool(verdict)
         except Exception as error:  # the user's function, on arguments that a model has made up
             log(f"{self.name} needs a vote, because its approve= has raised {type(error).__name__}")
             return True

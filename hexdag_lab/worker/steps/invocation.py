@@ -13,10 +13,12 @@ from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from itertools import count
+from types import FunctionType
 from typing import Any, TypeVar
+from weakref import WeakSet
 
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
-from ...core.runs.steps import StepGrant, StepOutcome, call_text
+from ...core.runs.steps import StepGrant, StepOutcome, call_text, step_key
 from ...model_calls.attempt_calls import CallScope
 from ...model_calls.exchange import wait, wait_async
 from ...model_calls.recorder import in_scope
@@ -24,15 +26,26 @@ from ...model_calls.tickets import StepTicket
 from ...model_calls.waits import ToolEnded
 from ...pickling.pickler import made_of
 from .arguments import digest_of, text_of
-from .bound_call import BoundCall, Rejected
-from .outcomes import ToolEnding, ending_of, error_line, outcome_of
+from .bound_call import SELF, BoundCall, Rejected
+from .failed_actions import with_doubt
+from .injected import answer_present_call, read_injected
+from .outcomes import ToolEnding, ending_of, outcome_of
 from .scope import StepScope
-from .tool_code import ToolCode, closure_of, read_code
+from .sent_requests import watch_requests
+from .snapshot import ArgumentSnapshot
+from .tool_code import ToolCode, closure_of, constants_among, read_code
 
 T = TypeVar("T")
 
 MAX_RUNS = 3  #: of an idempotent tool that keeps losing its answer; then its caller gets the error
 MAX_REJECTIONS = 20  #: of one call in one pass; a model that still repeats it will do so for ever
+
+#: The tools that a node's own code has made. They may read its item, which their arguments do not show.
+closures_of_nodes = WeakSet[FunctionType]()
+
+
+class _ArgumentsChanged(Exception):
+    """The call is no longer the one that was approved."""
 
 
 class Invocation:
@@ -50,6 +63,9 @@ class Invocation:
             raise
         self._name = self._identity.name
         self._arguments, self._is_cut = text_of(self._identity.arguments, self._attempt.secrets)
+        self._injections = call.injections()
+        self._injected = read_injected(self._injections, self._attempt.secrets)
+        self._snapshot = ArgumentSnapshot(call.own_arguments() if self._is_action else {}, self._identity.arguments)
 
     def _check_place(self) -> None:
         scope, name, function = self._scope, self._call.name, self._call.function
@@ -77,23 +93,28 @@ class Invocation:
             return await (self._in_sandbox() if self._is_action else self._ending_of(self._call.run))
         calls.attempt.may_have_acted = True
         identity = self._identity.identity
-        key_of = partial(digest_of, identity)
-        number = calls.take_count(identity, key_of)
+        number = calls.take_count(identity, partial(step_key, identity))
         try:
-            return await self._until_decided(calls, key_of(number))
+            ending = await self._until_decided(calls, number)
+        except _ArgumentsChanged:
+            calls.free_count(identity, number)
+            return await Invocation(self._call, self._scope, is_async=self._is_async).run()
         except BaseException:  # it has no outcome, so the caller's next try is the same call
             calls.free_count(identity, number)
             raise
+        if ending.error is not None and self._is_action and self._scope.outer is not None:
+            self._scope.action_errors.append(ending.error)
+        return ending
 
-    async def _until_decided(self, calls: CallScope, key: str) -> ToolEnding:
+    async def _until_decided(self, calls: CallScope, number: int) -> ToolEnding:
         runs, is_unreadable = 0, False
         while True:
-            ticket = self._announce(calls, key, is_unreadable=is_unreadable)
+            ticket = self._announce(calls, number, is_unreadable=is_unreadable)
             grant = await self._grant_for(ticket)
             if grant.kind == "run":
                 runs += 1
-                ending = await self._run_once(calls, ticket, grant.call)
-                if not (self._is_action and ending.has_lost_its_answer):
+                ending, outcome = await self._run_once(calls, ticket, grant.call)
+                if outcome.state != "unknown":
                     return ending
                 if self._call.options.idempotent and runs == MAX_RUNS:
                     ending.result()
@@ -105,28 +126,35 @@ class Invocation:
                 return await self._rejection(grant.outcome.error)
             with made_of(self._attempt.classes):
                 recorded = ending_of(grant.outcome, calls.attempt.link.fetch)
+            if grant.why:
+                self._attempt.log_once(grant.why)
             if recorded is not None:
+                answer_present_call(recorded.value, self._injections)
                 return recorded
             is_unreadable = True
 
-    def _announce(self, calls: CallScope, key: str, *, is_unreadable: bool) -> StepTicket:
-        needs_vote = self._call.needs_vote(self._attempt.log)
+    def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
+        needs_vote = self._call.needs_vote(self._attempt.log_once)
         is_shown = needs_vote or calls.attempt.settings.models.text
         return self._scope.announce(
             kind="action" if self._is_action else "read_only",
             name=self._name,
-            key=key,
+            key=step_key(self._identity.identity, number),
             digest=self._identity.digest,
             arguments=self._arguments if is_shown else "",
             withheld=self._arguments,
             is_cut=self._is_cut,
             code=self._code().digest,
-            params=self._params(),
-            inputs=self._inputs(),
+            **self._case(),
             needs_vote=needs_vote,
             is_idempotent=self._call.options.idempotent,
             is_unreadable=is_unreadable,
             gone_items=self._attempt.gone_items if self._is_action else (),
+            identity=self._identity.identity,
+            number=number,
+            injected=self._injected.text if is_shown else "",
+            injected_ids=self._injected.ids,
+            settings=self._settings() if needs_vote else "",
         )
 
     def _code(self) -> ToolCode:
@@ -137,8 +165,22 @@ class Invocation:
             known[key] = read_code(function, with_data=not self._is_action)
         return known[key]
 
-    def _inputs(self) -> str:
-        return digest_of(self._attempt.input_ids.values, self._scope.item_content)
+    def _settings(self) -> str:
+        return digest_of(self._code().settings, constants_among(closure_of(self._call.function)))
+
+    def _case(self) -> dict[str, Any]:
+        """Return the fields of an intent that say which case it is about."""
+        inputs, is_keyed = self._attempt.input_ids.values, self._scope.root.is_keyed
+        shows_case = self._identity.arguments or (self._is_action and self._injected.subject)
+        is_closure = isinstance(self._call.function, FunctionType) and self._call.function in closures_of_nodes
+        is_named_by_key = is_keyed and shows_case and not is_closure
+        return {
+            "inputs": digest_of(inputs, self._scope.item_content),
+            "shared_inputs": digest_of(inputs) if is_named_by_key else "",
+            "params": self._params(),
+            "subject": self._injected.subject,
+            "is_keyed": is_keyed,
+        }
 
     def _params(self) -> str:
         """A new parameter is an edit, such as a new prompt. But it may also be the customer in injected `deps`."""
@@ -160,44 +202,72 @@ class Invocation:
             raise
         return grant
 
-    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> ToolEnding:
-        """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
-        recorder = ticket.inside = calls.inside(call or ticket.intent.key, is_action=self._is_action)
+    def _as_shown(self, *, has_vote: bool) -> BoundCall:
+        """Return the call with the arguments that were announced. Raises if voters have to see it again."""
+        has_key = self._call.options.key is not None  # which says that some arguments change, such as `self`
+        if has_key and not has_vote:
+            return self._call
+        changed = [name for name in self._snapshot.changed() if not (has_key and name == SELF)]
+        restored = [name for name in changed if name != SELF and self._snapshot.can_restore(name)]
+        if has_vote and (restored != changed or self._has_other_subject()):
+            raise _ArgumentsChanged
+        return self._call.with_values(self._snapshot.lend(restored)) if restored else self._call
+
+    def _has_other_subject(self) -> bool:
+        return not self._injected.names <= read_injected(self._injections, self._attempt.secrets).names
+
+    def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
+        """Return the pass inside the tool. A further try must not get the errors of the last one replayed."""
+        tries = self._scope.tries[call]
+        ticket.inside = recorder = calls.inside(
+            call or ticket.intent.key, is_action=self._is_action, earlier_tries=tries
+        )
         inside = self._scope.inside(recorder, self._name, call)
+        if self._is_action:
+            self._scope.tries[call] += 1
+            watch_requests()
+            inside.requests = []
+        return inside
+
+    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> tuple[ToolEnding, StepOutcome]:
+        """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
+        inside = self._enter(calls, ticket, call)
         has_run = False
         try:
+            shown = self._as_shown(has_vote=ticket.intent.needs_vote)
             with self._attempt.uninterrupted() if self._is_action else nullcontext():
                 began = time.perf_counter()
                 has_run = True
-                with in_scope(recorder, inside):
-                    ending = await self._ending_of(self._call.run)
+                with in_scope(inside.recorder, inside):
+                    ending = await self._ending_of(shown.run)
                 # A pause leaves no record, unless the tool has called others, which its next try has to replay.
                 has_run = not ending.is_pause or bool(inside.tools)
+                outcome = self._outcome(calls, inside, ending, time.perf_counter() - began)
                 if has_run:
-                    await self._record(calls, ticket, ending, time.perf_counter() - began)
+                    await self._record(calls, ticket, ending, outcome)
         finally:
+            inside.requests = None  # a thread that it has started may go on sending
             if not has_run:
                 self._scope.abandon(ticket)
             self._scope.close(ticket)
+        self._snapshot.hand_back()
         if ending.is_pause or ending.is_interrupted:
             ending.result()
-        return ending
+        return ending, outcome
 
-    async def _record(self, calls: CallScope, ticket: StepTicket, ending: ToolEnding, seconds: float) -> None:
-        ended = ToolEnded(ticket, self._outcome(calls, ending, seconds), Future())
+    async def _record(self, calls: CallScope, ticket: StepTicket, ending: ToolEnding, outcome: StepOutcome) -> None:
+        ended = ToolEnded(ticket, outcome, Future())
         calls.attempt.put(ended)
         if not ending.is_interrupted and (why_not := await self._wait(ended.recorded)):
             self._scope.fail(HexdagError(f"{self._name} has run, but its result could not be recorded: {why_not}"))
 
-    def _outcome(self, calls: CallScope, ending: ToolEnding, seconds: float) -> StepOutcome:
+    def _outcome(self, calls: CallScope, inside: StepScope, ending: ToolEnding, seconds: float) -> StepOutcome:
         if ending.is_pause:  # without a value, it is never replayed
             return StepOutcome("raised", error="its framework has paused it", seconds=seconds)
         if ending.is_interrupted:
             return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
-        if ending.error is not None and self._is_action and ending.has_lost_its_answer:
-            return StepOutcome("unknown", error=error_line(ending.error), seconds=seconds)
         if self._is_action:
-            return outcome_of(ending, seconds, calls.attempt.link.store)
+            return with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
         is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
         is_kept = calls.attempt.settings.models.text and not is_tainted
         return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
@@ -217,15 +287,18 @@ class Invocation:
 
     async def _in_sandbox(self) -> ToolEnding:
         scope, identity = self._scope, self._identity.identity
-        key = digest_of(identity, next(scope.counts.setdefault(identity, count())))
+        key = step_key(identity, next(scope.counts.setdefault(identity, count())))
         if (scope.name, key) not in self._attempt.recorded:
             return await self._dry_run()
         intent, outcome = self._attempt.recorded[scope.name, key]
         recorded = None
-        if intent.has_inputs_of(replace(intent, inputs=self._inputs(), params=self._params())):
+        if intent.has_inputs_of(replace(intent, **self._case())):
             with made_of(self._attempt.classes):
                 recorded = ending_of(outcome, lambda kept: kept.inline or b"")
-        return recorded or await self._dry_run()
+        if recorded is None:
+            return await self._dry_run()
+        answer_present_call(recorded.value, self._injections)
+        return recorded
 
     async def _dry_run(self) -> ToolEnding:
         if self._call.options.dry_run is None:
@@ -236,8 +309,9 @@ class Invocation:
 
     async def _rejection(self, reasons: str) -> ToolEnding:
         rejections = self._scope.rejections
-        rejections[self._identity.digest] += 1
-        if rejections[self._identity.digest] > MAX_REJECTIONS:
+        digest = self._identity.digest + self._injected.subject
+        rejections[digest] += 1
+        if rejections[digest] > MAX_REJECTIONS:
             text = f"{self._name} was rejected, and has been called {MAX_REJECTIONS} more times with the same arguments"
             self._scope.fail(NotAllowed(text, rule="step", fix="tell the model in its prompt to accept a rejection"))
         return await self._ending_of(partial(self._call.options.rejected or Rejected, reasons))

@@ -123,7 +123,11 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> ToolEndin
         value = values.decode(kept, fetch(kept) if kept.inline is None else kept.inline)
     except (HexdagError, OSError):
         return None
-    return ToolEnding(error=value) if outcome.state == "raised" else ToolEnding(value)
+    if outcome.state != "raised":
+        return ToolEnding(value)
+    if not isinstance(value, BaseException):  # a person has said that it failed
+        value = HexdagError(value)
+    return ToolEnding(error=value)
 
 
 # -- exceptions

@@ -25,6 +25,7 @@ from ...model_calls.waits import Abandoned
 from ...pickling.pickler import Classes
 from ..process.withdrawal import Withdrawal
 from ..safepoint import Displaced
+from .sent_requests import SentRequest
 from .tool_code import ToolCode
 
 MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its threads
@@ -84,6 +85,13 @@ class AttemptSteps:
     tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)
     waiting_threads: set[threading.Thread] = field(default_factory=set)
     pid: int = field(default_factory=os.getpid)
+    _logged: set[str] = field(default_factory=set)
+
+    def log_once(self, text: str) -> None:
+        """Say something that may hold for each item of a map."""
+        if text not in self._logged:
+            self._logged.add(text)
+            self.log(text)
 
     @property
     def earlier(self) -> EarlierSteps:
@@ -158,6 +166,10 @@ class StepScope:
         rejections: How often each call was rejected.
         tools: The function behind each call, which tells two tools of one name apart.
         name: In a sandbox, that of its scope in the run. `counts` numbers its equal actions there.
+        is_keyed: Whether its item is named by the key of a dict.
+        requests: Inside an action, those that it has sent.
+        action_errors: What the actions that it has called have raised. Each has its own record.
+        tries: By idempotency key, how often it has run an action.
     """
 
     attempt: AttemptSteps
@@ -173,6 +185,10 @@ class StepScope:
     tools: dict[str, Callable[..., Any]] = field(default_factory=dict)
     name: str = ""
     counts: dict[str, Iterator[int]] = field(default_factory=dict)
+    is_keyed: bool = False
+    requests: list[SentRequest] | None = None
+    action_errors: list[BaseException] = field(default_factory=list)
+    tries: Counter[str] = field(default_factory=Counter)
 
     @property
     def root(self) -> StepScope:

@@ -8,6 +8,7 @@ import threading
 import warnings
 from collections.abc import Callable
 from functools import wraps
+from types import FunctionType
 from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 
 from ...core.base.errors import NotAllowed, SchemaError
@@ -16,7 +17,7 @@ from ...new_interpreter import INSIDE
 from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
-from .invocation import Invocation
+from .invocation import Invocation, closures_of_nodes
 from .scope import StepScope, current_scope
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -96,6 +97,8 @@ def tool(
         marked = _wrap(function, options)
         if current_scope() is None:  # a node marks its tool again wherever it runs
             note_marked(marked)
+        elif isinstance(function, FunctionType) and function.__closure__:
+            closures_of_nodes.add(function)
         return marked
 
     return mark if function is None else mark(function)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import inspect
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
@@ -16,14 +16,18 @@ from typing import Any, NamedTuple
 from ...core.dag.code.own_code import is_library_file, is_own
 from .arguments import Undescribable, describe, digest_of
 
+MAX_SETTINGS = 100  #: in a dict; a larger one holds data
 _CONSTANTS = (bool, int, float, str, bytes, tuple, frozenset)
 
 
 class ToolCode(NamedTuple):
-    """`reads_state` is whether the tool can learn its case from elsewhere than its arguments."""
+    """`reads_state` is whether the tool can learn its case from elsewhere than its arguments.
+
+    `settings` identifies the plain values in the dicts and objects that it names, such as a rate or an address."""
 
     digest: str
     reads_state: bool
+    settings: str
 
 
 def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
@@ -45,7 +49,21 @@ def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
                 parts += map(_instructions_of, _nested(value.__code__))
             elif with_data:
                 parts.append(_data_of(value))
-    return ToolCode(digest_of(parts), any(map(_is_state, seen.values())))
+    return ToolCode(digest_of(parts), any(map(_is_state, seen.values())), digest_of(*map(_settings_in, seen.values())))
+
+
+def _settings_in(value: Any) -> Any:
+    if isinstance(value, FunctionType):
+        return constants_among(value.__defaults__ or ())
+    if isinstance(value, SimpleNamespace) or is_own(type(value).__module__):
+        value = getattr(value, "__dict__", None)
+    if not isinstance(value, dict) or len(value) > MAX_SETTINGS:
+        return None
+    return constants_among(list(value.values()))
+
+
+def constants_among(values: Iterable[Any]) -> list[Any]:
+    return [_data_of(value) for value in values if isinstance(value, _CONSTANTS)]
 
 
 def _is_state(value: Any) -> bool:

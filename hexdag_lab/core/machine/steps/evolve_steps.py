@@ -24,8 +24,11 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         steps = steps.with_entry(replace(taken_over, state="dropped"))
     for id_ in e.supersedes:
         steps = steps.with_entry(replace(steps.entries[id_], is_superseded=True))
+    if e.state == "raised" and e.replays and e.request:
+        steps = _declared_failed(steps, steps.entries[e.replays])
 
-    scope = _with_step(current.scope, entry, is_new=entry.id not in state.steps.entries)
+    scope = _without_retried(current, entry)
+    scope = _with_step(scope, entry, is_new=entry.id not in state.steps.entries)
     if e.supersedes:
         scope = scope._replace(expected=())
     if e.step.kind != "question":
@@ -37,6 +40,25 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     if entry.request:
         steps = steps.with_node(e.node, has_asked=True)
     return state._replace(steps=note_actor(steps, entry))
+
+
+def _declared_failed(steps: StepRecord, doubted: StepEntry) -> StepRecord:
+    """A person has said that an action failed. Neither it nor its replays count as an action any longer."""
+    entry: StepEntry | None = doubted
+    while entry is not None and entry.state != "done":
+        if entry.outcome is not None and entry.may_have_acted and entry.call == doubted.call:
+            outcome = replace(entry.outcome, state="raised", doubt="")
+            steps = steps.with_entry(replace(entry, state="raised", outcome=outcome))
+        entry = steps.entries.get(entry.previous)
+    return steps
+
+
+def _without_retried(current: ScopePass, entry: StepEntry) -> ScopeRecord:
+    scope = current.scope
+    if entry.state in ("waiting", "rejected") or (retried := current.failed_try(entry.intent)) is None:
+        return scope
+    failed = tuple(id_ for id_ in scope.progress.failed if id_ != retried.id)
+    return scope._replace(progress=scope.progress._replace(failed=failed))
 
 
 def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
@@ -90,7 +112,7 @@ def _with_step(scope: ScopeRecord, entry: StepEntry, *, is_new: bool) -> ScopeRe
     if entry.state != "waiting":
         progress = progress._replace(seen=progress.seen.set(entry.key, entry.origin))
     if entry.state == "rejected":
-        rejected = progress.rejected.updated({entry.intent.digest: entry.id})
+        rejected = progress.rejected.updated({entry.intent.whole_digest: entry.id})
         progress = progress._replace(rejected=rejected, rejected_in_a_row=progress.rejected_in_a_row + 1)
     elif entry.approved_by:
         progress = progress._replace(rejected_in_a_row=0)
@@ -101,6 +123,8 @@ def _after(progress: PassProgress, entry: StepEntry) -> PassProgress:
     """A step that has ended leads to the next ones. An action or an answer stands for all that has led to it."""
     if entry.state not in ("done", "raised", "rejected"):
         return progress
+    if entry.state == "raised" and entry.intent.kind == "action":
+        progress = progress._replace(failed=(*progress.failed, entry.id))
     covered = set() if entry.state == "raised" else set(entry.before)
     recent = (mark for mark in progress.recent if mark not in covered and mark[0] != entry.key)
     return progress._replace(recent=(*recent, (entry.key, entry.origin)))

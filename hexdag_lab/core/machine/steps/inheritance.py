@@ -58,8 +58,8 @@ def steps_for_sandbox(study: RunState, node: str) -> EarlierSteps | None:
     """Return what an experiment may replay. Its code is not approved, so it gets only that node's results."""
     recorded = []
     for entry in actions_to_inherit(study, {node}):
-        is_undone = entry.is_superseded or entry.stamp.cleanups
+        is_undone = entry.is_superseded or entry.stamp.cleanups or entry.state == "unknown"
         is_inside_tool = entry.intent.place.scope != entry.intent.place.root
         if entry.outcome is not None and entry.outcome.value is not None and not (is_undone or is_inside_tool):
-            recorded.append((replace(entry.intent, arguments=""), entry.outcome))
+            recorded.append((replace(entry.intent, arguments="", injected=""), entry.outcome))
     return EarlierSteps(recorded=tuple(recorded)) if recorded else None

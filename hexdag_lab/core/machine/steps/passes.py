@@ -8,7 +8,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import NamedTuple
 
-from ...runs.steps import StepPlace
+from ...runs.steps import StepIntent, StepPlace
 from ..state import RunState
 from .record import NEW_SCOPE, Mark, PassId, PassProgress, ScopeRecord, StepEntry
 from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
@@ -136,6 +136,11 @@ class ScopePass(NamedTuple):
         """Return the actions that count, in their order."""
         found = filter(None, map(self.action, self.scope.tools))
         return sorted(found, key=lambda entry: entry.seq)
+
+    def failed_try(self, intent: StepIntent) -> StepEntry | None:
+        """Return the action of this pass that has raised, and that a loop or a model now tries again."""
+        failed = (self.state.steps.entries[id_] for id_ in reversed(self.scope.progress.failed))
+        return next((entry for entry in failed if entry.is_retried_by(intent)), None)
 
     def owns(self, entry: StepEntry) -> bool:
         return entry.pass_id == self.scope.pass_id

@@ -69,7 +69,20 @@ class StepEntry:
 
     @property
     def may_have_acted(self) -> bool:
-        return self.intent.kind == "action" and self.state in MAY_HAVE_ACTED
+        return self.intent.kind == "action" and (self.state in MAY_HAVE_ACTED or self.has_raised_in_doubt)
+
+    @property
+    def has_raised_in_doubt(self) -> bool:
+        return self.outcome is not None and bool(self.outcome.doubt)
+
+    def is_retried_by(self, later: StepIntent) -> bool:
+        """Whether a later call of the same pass is another try of this one, which has raised."""
+        own = self.intent
+        if later.name != own.name or later.key == own.key:
+            return False
+        if later.subject != own.subject and (later.is_idempotent or not later.is_keyed):
+            return False
+        return later.digest == own.digest or (bool(own.identity) and later.identity == own.identity)
 
 
 @wide
@@ -83,6 +96,7 @@ class PassProgress(NamedTuple):
         rejected: The ids of its rejected calls, by their digests.
         rejected_in_a_row: How many calls were rejected since its last approved one.
         asked_tools: Those that the latest answer of a model has asked for.
+        failed: The ids of its actions that have raised, and that it has not tried again.
     """
 
     steps: tuple[str, ...] = ()
@@ -92,6 +106,7 @@ class PassProgress(NamedTuple):
     rejected: FrozenDict[str] = FrozenDict()
     rejected_in_a_row: int = 0
     asked_tools: tuple[str, ...] = ()
+    failed: tuple[str, ...] = ()
 
 
 @wide

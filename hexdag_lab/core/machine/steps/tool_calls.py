@@ -6,17 +6,20 @@ In doubt, a person decides. No action is repeated in silence, and none is skippe
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from hashlib import sha256
 
 from ...proposals.proposal import ProposalState
 from ...proposals.tool_call import ProposedCall
-from ...runs.question import RUN_AGAIN, WAS_DONE, Ask, Question
+from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from ...runs.result_metrics import is_hidden
-from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, call_text
+from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome
 from ...runs.value import Kept
 from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
 from ..state import RunState
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
+from .doubts import Doubt, ask_about, doubt_about, shared_question
+from .equal_calls import match_by_injected
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -32,19 +35,26 @@ def decide_in_trial(state: RunState, node: str, intent: StepIntent) -> StepGrant
     recorded = steps.entries.get(steps.scope(node, intent.place.scope).tools.get(intent.key, ""))
     if recorded is not None and _has_value(recorded, intent) and intent.has_inputs_of(recorded.intent):
         is_undone = recorded.is_superseded or recorded.stamp.cleanups != steps.of_node(node).stamp.cleanups
-        if not is_undone and (recorded.may_have_acted or recorded.intent.code == intent.code):
+        is_unchanged = (recorded.intent.code, recorded.intent.inputs) == (intent.code, intent.inputs)
+        if not is_undone and (recorded.may_have_acted or is_unchanged):
             return StepGrant("replay", recorded.outcome)
     return StepGrant("dry_run" if intent.kind == "action" else "run")
 
 
 def _has_value(recorded: StepEntry, intent: StepIntent) -> bool:
-    return recorded.outcome is not None and recorded.outcome.value is not None and not intent.is_unreadable
+    if recorded.outcome is None or recorded.state == "unknown":
+        return False
+    return recorded.outcome.value is not None and not intent.is_unreadable
 
 
 class AnnouncedCall(AnnouncedStep):
     """A tool call in a run."""
 
     def decide(self) -> StepGrant:
+        if self.intent.subject:
+            if (matched := match_by_injected(self.current, self.intent)) is None:
+                return AGAIN
+            self.intent = matched
         recorded = self.current.tool(self.intent.key)
         if recorded is not None and not self.current.counts(recorded):
             recorded = None
@@ -58,20 +68,29 @@ class AnnouncedCall(AnnouncedStep):
         if asked is not None and asked.request in self.step.state.proposals:
             return self._follow_vote(asked)
         action = self.current.action(self.intent.key)
+        if asked is None and recorded is not None and self._is_same_error(recorded):
+            return self._replay(recorded)
         if action is not None and not self._has_raised():
             return self._repeat(action, asked)
-        if recorded is not None and self._is_same_error(recorded):
-            return self._replay(recorded)
+        failed = self.current.failed_try(self.intent)
+        if failed is not None and failed.has_raised_in_doubt:
+            return self._repeat(failed, asked)
         return ask_about_other_scopes(self) or self._begin()
 
     def _is_still_true(self, recorded: StepEntry) -> bool:
         has_same_code = self.current.restart_since(recorded) in UNCHANGED or recorded.intent.code == self.intent.code
-        return has_same_code and self.intent.has_inputs_of(recorded.intent) and _has_value(recorded, self.intent)
+        # If a keyed item has a new value, only what has led to its actions stands.
+        is_outdated = recorded.intent.inputs != self.intent.inputs and recorded.origin not in self.current.scope.pinned
+        if is_outdated or not has_same_code:
+            return False
+        return self.intent.has_inputs_of(recorded.intent) and _has_value(recorded, self.intent)
 
     def _has_raised(self) -> bool:
         """Whether the latest try of this very call has raised. What has allowed that try also covers the next."""
         latest = self.current.tool(self.intent.key)
-        return latest is not None and latest.state == "raised" and self.intent.has_inputs_of(latest.intent)
+        if latest is None or latest.has_raised_in_doubt:
+            return False
+        return latest.state == "raised" and self.intent.has_inputs_of(latest.intent)
 
     def _is_same_error(self, recorded: StepEntry) -> bool:
         return recorded.state == "raised" and self._is_still_true(recorded)
@@ -92,11 +111,42 @@ class AnnouncedCall(AnnouncedStep):
         asked = self.current.request(self.intent.key)
         if asked is None or asked.intent.digest != self.intent.digest or not self.intent.has_inputs_of(asked.intent):
             return None
+        proposal = self.step.state.proposals.get(asked.request)
+        may_say_yes = proposal is not None and (not proposal.terminal or proposal.state is ProposalState.APPLIED)
+        if may_say_yes and not self._has_code_of(asked):
+            return None
         return asked if self.current.stands(asked) else None
+
+    def _has_code_of(self, earlier: StepEntry) -> bool:
+        """A yes covers the tool's code as it was. Without an edit, other settings are only its changing state."""
+        then, now = earlier.intent, self.intent
+        is_edited = self.current.restart_since(earlier) not in UNCHANGED
+        if is_edited and then.settings and now.settings and then.settings != now.settings:
+            return False
+        return then.code == now.code
 
     def _replay(self, recorded: StepEntry) -> StepGrant:
         self._drop_old_request()
-        return self.record(recorded.state, replays=recorded.id, diverges=not self.current.has_repeated(recorded))
+        grant = self.record(recorded.state, replays=recorded.id, diverges=not self.current.has_repeated(recorded))
+        return grant._replace(why=self._replay_warning(recorded))
+
+    def _replay_warning(self, recorded: StepEntry) -> str:
+        """Say so if the user may expect a replayed action to run, as after filling in a stub."""
+        if (
+            self.intent.kind != "action"
+            or recorded.state != "done"
+            or self.current.restart_since(recorded) in UNCHANGED
+        ):
+            return ""
+        done = self.step.state.steps.entries.get(recorded.origin, recorded).intent
+        if done.code != self.intent.code:
+            change = "has new code"
+        elif done.digest != self.intent.digest and done.key == self.intent.key:
+            change = "has other arguments under the same key="
+        else:
+            return ""
+        fix = f"To act again, call run.rerun({self.node!r}, actions=True)"
+        return f"{self.intent.name} {change}, but has not run: an action that was done is replayed. {fix}"
 
     def _drop_old_request(self) -> None:
         old = self.current.request(self.intent.key)
@@ -106,21 +156,26 @@ class AnnouncedCall(AnnouncedStep):
     # -- an action that is in the record
 
     def _repeat(self, recorded: StepEntry, asked: StepEntry | None) -> StepGrant:
-        other_doubt = self._why_maybe_another(recorded)
-        doubt = other_doubt or self._why_no_result(recorded)
-        if not doubt:
+        doubt = doubt_about(self.current, recorded, self.intent)
+        if doubt is None:
             return self._replay(recorded)
-        is_same_call = not other_doubt and recorded.intent.digest == self.intent.digest
-        if is_same_call and self.intent.is_idempotent:
+        is_same_call = not doubt.may_be_another and recorded.intent.digest == self.intent.digest
+        is_approved = not self.intent.needs_vote or (is_same_call and self._has_code_of(recorded))
+        is_retry = is_same_call or (recorded.has_raised_in_doubt and not doubt.may_be_another)
+        if is_retry and self.intent.is_idempotent:
+            if not is_approved:
+                return self._put_to_vote([])
             return self._run(recorded.call, approved_by=recorded.approved_by)
-        question = None if asked is None else self.step.state.questions[asked.request]
-        if question is None or not question.ask.takes_result:
+        question = self._question_about(doubt, asked)
+        if question is None:
             return self._ask_whether_done(recorded, doubt)
         if not question.by:
             return self.wait_for(question.id)
+        if question.value == json.dumps(HAS_FAILED):
+            return self._take_as_failed(recorded, question)
         if question.value != json.dumps(RUN_AGAIN):
             return self._take_as_done(recorded, question)
-        if is_same_call:
+        if is_same_call and is_approved:
             approved_by = tuple(dict.fromkeys((*recorded.approved_by, question.by)))
             return self._run(recorded.call, approved_by=approved_by, request=question.id)
         left_out = self.current.left_out() if recorded.is_superseded else []  # they had followed in its place
@@ -129,52 +184,45 @@ class AnnouncedCall(AnnouncedStep):
         supersedes = tuple(entry.id for entry in left_out)
         return self._run(self.intent.id, approved_by=(question.by,), request=question.id, supersedes=supersedes)
 
-    def _why_maybe_another(self, recorded: StepEntry) -> str:
-        """Say why an equal action may be one that is still to be done; empty if it is not."""
-        if not self.intent.has_inputs_of(recorded.intent):
-            return "An equal call has run before, but the inputs have changed since"
-        if recorded.is_superseded:
-            return "An equal call has run before, but other actions have followed in its place"
-        if recorded.stamp.cleanups != self.current.scope.stamp.cleanups:
-            return "An equal call has run before, but a clean-up has run since"
-        if self.current.has_skipped(recorded):
-            return "An equal call has run before, but the code has not repeated the steps that led to it"
-        return ""
+    def _question_about(self, doubt: Doubt, asked: StepEntry | None) -> Question | None:
+        own = None if asked is None else self.step.state.questions[asked.request]
+        if own is not None and own.ask.takes_result:
+            return own
+        self._drop_old_request()
+        return shared_question(self.current, doubt)
 
-    def _why_no_result(self, recorded: StepEntry) -> str:
-        if recorded.outcome is None:
-            return "It has started in an earlier attempt, which has not reported its end"
-        if recorded.state == "unknown":
-            return f"It has started, and its outcome is unknown: {recorded.outcome.fault}"
-        if recorded.outcome.value is None:
-            return f"It has run, but its result was not stored: {recorded.outcome.error}"
-        return "It has run, but its result cannot be read" if self.intent.is_unreadable else ""
-
-    def _ask_whether_done(self, recorded: StepEntry, doubt: str) -> StepGrant:
+    def _ask_whether_done(self, recorded: StepEntry, doubt: Doubt) -> StepGrant:
         if (held := self.hold_back(is_in_doubt=self.current.has_skipped(recorded))) is not None:
             return held
-        intent = self.intent
-        if not intent.arguments:  # without `text`, they are sent only when people have to read them
+        if not self.intent.arguments:  # without `text`, they are sent only when people have to read them
             return AGAIN
-        self._drop_old_request()
-        text = f"Was {call_text(intent.name, '')} done? {doubt}."
-        options = WAS_DONE, RUN_AGAIN
-        ask = Ask(text, options, item=intent.place.item, needs_person=True, takes_result=True, step=intent.id)
-        return self.record("waiting", request=self.open_question(ask), diverges=not self.current.has_repeated(recorded))
+        question = self.open_question(ask_about(self.current, self.intent, doubt))
+        return self.record("waiting", request=question, diverges=not self.current.has_repeated(recorded))
 
     def _take_as_done(self, recorded: StepEntry, question: Question) -> StepGrant:
         answer = json.loads(question.value or "null")
+        shown = self.step.state.steps.entries[question.ask.step].intent
+        is_shown = (shown.place.scope, shown.key) == (self.intent.place.scope, self.intent.key)
         outcome = None
-        if isinstance(answer, dict):
+        if isinstance(answer, dict) and (is_shown or not question.ask.covers_all):
             outcome = _outcome_with(answer[WAS_DONE])
         elif recorded.state != "done" or not _has_value(recorded, self.intent):
             outcome = _outcome_with(f"{self.intent.name} was done, but its result was lost.")
         return self.record("done", request=question.id, replays=recorded.id, outcome=outcome)
 
+    def _take_as_failed(self, recorded: StepEntry, question: Question) -> StepGrant:
+        """The caller gets the action's own error, if there is one."""
+        outcome = recorded.outcome
+        if outcome is None or outcome.value is None or recorded.state == "done" or self.intent.is_unreadable:
+            text = f"{self.intent.name} has failed, according to {question.by}"
+            outcome = replace(_outcome_with(text), error=text)
+        outcome = replace(outcome, state="raised", doubt="")
+        return self.record("raised", request=question.id, replays=recorded.id, outcome=outcome)
+
     # -- a new action
 
     def _begin(self) -> StepGrant:
-        rejected = self.current.scope.progress.rejected.get(self.intent.digest)
+        rejected = self.current.scope.progress.rejected.get(self.intent.whole_digest)
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
         left_out = self._left_out()
@@ -187,8 +235,10 @@ class AnnouncedCall(AnnouncedStep):
 
     def _call_key(self) -> str:
         """The retry of a call that has raised is the same call, so it keeps its idempotency key."""
-        old = self.current.tool(self.intent.key)
-        if old is None or old.state != "raised" or old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
+        old = self.current.failed_try(self.intent) or self.current.tool(self.intent.key)
+        if old is None or old.state not in ("raised", "unknown"):
+            return self.intent.id
+        if old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
             return self.intent.id
         # For another case it is another call. But the steps inside it are on record under the old key.
         has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes

@@ -1,0 +1,86 @@
+"""Why an action in the record cannot simply be replayed, and the question that people get about it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Ask, Question
+from ...runs.steps import StepIntent, call_text
+from .passes import ScopePass, short_digest
+from .record import StepEntry
+
+
+class Doubt(NamedTuple):
+    """A reason to ask whether an action was done.
+
+    Attributes:
+        may_be_another: Whether the call may be new work that only looks like the recorded one.
+        covers_all: Whether the answer is the same for all calls of the node. An unknown outcome has its own.
+    """
+
+    text: str
+    may_be_another: bool = False
+    covers_all: bool = False
+
+
+def doubt_about(current: ScopePass, recorded: StepEntry, intent: StepIntent) -> Doubt | None:
+    """Return why an announced action cannot get the result of an equal one; None if it can."""
+    no_result = _why_no_result(recorded, intent)
+    covers_all = not no_result and not recorded.is_superseded
+    if not intent.has_inputs_of(recorded.intent):
+        change = "the inputs have changed since"
+    elif recorded.is_superseded:
+        change = "other actions have followed in its place"
+    elif recorded.stamp.cleanups != current.scope.stamp.cleanups:
+        change = "a clean-up has run since"
+    elif current.has_skipped(recorded):
+        change, covers_all = "the code has not repeated the steps that led to it", False
+    else:
+        return Doubt(no_result) if no_result else None
+    return Doubt(f"An equal call has run before, but {change}", may_be_another=True, covers_all=covers_all)
+
+
+def _why_no_result(recorded: StepEntry, intent: StepIntent) -> str:
+    outcome = recorded.outcome
+    if outcome is None:
+        return "It has started in an earlier attempt, which has not reported its end"
+    if recorded.state == "unknown":
+        return f"It has started, and its outcome is unknown: {outcome.fault}"
+    if outcome.doubt:
+        return f"It raised {outcome.fault} and is about to be repeated, but it may have acted: {outcome.doubt}"
+    if outcome.value is None:
+        return f"It has run, but its result was not stored: {outcome.error}"
+    return "It has run, but its result cannot be read" if intent.is_unreadable else ""
+
+
+def ask_about(current: ScopePass, intent: StepIntent, doubt: Doubt) -> Ask:
+    text = f"Was {call_text(intent.name, '')} done? {doubt.text}."
+    if doubt.covers_all:
+        text = f"{text} Your answer holds for all such calls of {current.node}."
+    return Ask(
+        text,
+        (WAS_DONE, RUN_AGAIN, HAS_FAILED),
+        item=intent.place.item,
+        needs_person=True,
+        takes_result=True,
+        step=intent.id,
+        cause=_cause_of(current, doubt),
+        covers_all=doubt.covers_all,
+    )
+
+
+def _cause_of(current: ScopePass, doubt: Doubt) -> str:
+    if not doubt.covers_all:
+        return short_digest(doubt.text)
+    stamp = replace(current.scope.stamp, failures=(0, 0))  # the answer outlasts a crash, but not the next change
+    return short_digest(doubt.text, repr(stamp))
+
+
+def shared_question(current: ScopePass, doubt: Doubt) -> Question | None:
+    """Return the open or answered question that covers a doubt, if another call has had it first."""
+    if not doubt.covers_all:
+        return None
+    state, cause = current.state, _cause_of(current, doubt)
+    same = (each for each in state.questions.values() if (each.node, each.ask.cause) == (current.node, cause))
+    return next((each for each in same if each.by or each.id in state.steps.waits.values()), None)

@@ -1,0 +1,162 @@
+"""Reads what a framework hands to a tool besides the model's arguments: whose case this is, and the call's id."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from collections.abc import Iterator, Mapping
+from datetime import date
+from decimal import Decimal
+from enum import Enum
+from pathlib import PurePath
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+from uuid import UUID
+
+from ...core.base.wording import shortened
+from ...core.dag.code.own_code import is_own
+from .arguments import describe, digest_of, text_of
+
+MAX_FIELDS = 40  #: that are read, because `deps` may hold a whole database
+MAX_DEPTH = 4
+MAX_TEXT = 200  #: characters of a field that are shown
+FIELD_ID_LENGTH = 8
+
+_SCALARS = (str, int, float, date, Decimal, Enum, PurePath, UUID)
+#: Where the context objects of frameworks keep the user's data.
+_DATA_ATTRIBUTES = ("deps", "context", "state", "user_id")
+#: LangGraph keeps these among the user's configuration and state.
+_OF_LANGGRAPH = ("checkpoint_", "langgraph_", "messages", "remaining_steps", "is_last_step")
+#: Fields that say when or how often a tool is called, and not for whom.
+_CHANGING_NAME = re.compile(
+    r"(^|_)(at|attempts?|calls|clock|count|counter|deadline|nonce|now|started|time|timestamp|today|tries|ts)$"
+    r"|^(correlation|request|run|span|trace)_?id$",
+    re.IGNORECASE,
+)
+_TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}\.\d+")
+
+FieldPath = tuple[str | int, ...]
+
+
+class InjectedData(NamedTuple):
+    """See `StepIntent.injected`. `names` has the texts among the fields that `subject` identifies."""
+
+    text: str = ""
+    ids: tuple[str, ...] = ()
+    subject: str = ""
+    names: frozenset[tuple[FieldPath, str]] = frozenset()
+
+
+class Injection(NamedTuple):
+    """An argument that a framework has filled in."""
+
+    name: str
+    parameter: inspect.Parameter | None
+    value: Any
+
+    def has_annotation(self, name: str) -> bool:
+        return self.parameter is not None and name in str(self.parameter.annotation)
+
+    def call_id(self) -> Any:
+        if self.has_annotation("InjectedToolCallId"):
+            return self.value
+        return getattr(self.value, "tool_call_id", None)
+
+    def data(self) -> dict[str, Any]:
+        if self.has_annotation("InjectedToolCallId"):
+            return {}
+        if self.has_annotation("RunnableConfig") and isinstance(self.value, dict):
+            return {self.name: self.value.get("configurable")}
+        if self.has_annotation("Injected"):
+            return {self.name: self.value}
+        return {name: getattr(self.value, name, None) for name in _DATA_ATTRIBUTES}
+
+
+def read_injected(injections: list[Injection], secrets: list[str]) -> InjectedData:
+    """Return the plain data among some injections. Clients and other handles are left out."""
+    given = {name: value for each in injections for name, value in each.data().items()}
+    plain = _plain(given, iter(range(MAX_FIELDS)), MAX_DEPTH)
+    if not plain:
+        return InjectedData()
+    masked = json.loads(text_of(plain, secrets)[0])  # a token may be renewed, so its value must not count either
+    fields = list(_fields(masked, ()))
+    lasting = [(path, value) for path, value in fields if not _may_change(path, value)]
+    return InjectedData(
+        text=json.dumps(_shortened(masked), ensure_ascii=False),
+        ids=tuple(digest_of(field)[:FIELD_ID_LENGTH] for field in fields),
+        subject=digest_of(sorted(lasting, key=repr)),
+        names=frozenset((path, value) for path, value in lasting if isinstance(value, str) and value),
+    )
+
+
+def _plain(value: Any, room: Iterator[int], depth: int) -> Any:
+    """Return the plain part of a value as JSON data; None if it has none."""
+    if isinstance(value, _SCALARS):
+        return None if next(room, None) is None else describe(value, is_strict=False)
+    if not depth:
+        return None
+    if isinstance(value, list | tuple) and not hasattr(value, "_asdict"):
+        items = (_plain(item, room, depth - 1) for item in value[:MAX_FIELDS])
+        return [item for item in items if item is not None] or None
+    members = list(_members(value).items())[:MAX_FIELDS]
+    members.sort(key=lambda member: not isinstance(member[1], _SCALARS))  # a large table must not crowd out an id
+    public = [(str(name), part) for name, part in members if not str(name).startswith(("_", *_OF_LANGGRAPH))]
+    parts = {name: _plain(part, room, depth - 1) for name, part in public}
+    return {name: part for name, part in parts.items() if part is not None} or None
+
+
+def _members(value: Any) -> Mapping[Any, Any]:
+    kind = type(value)
+    if isinstance(value, dict):
+        return value
+    if not (isinstance(value, SimpleNamespace) or is_own(kind.__module__)):
+        return {}
+    names = getattr(kind, "__dataclass_fields__", None) or getattr(kind, "_fields", None)
+    if names:
+        return {name: getattr(value, name, None) for name in names}
+    return getattr(value, "__dict__", {})
+
+
+def _fields(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, Any]]:
+    if not isinstance(value, dict | list):
+        yield path, value
+        return
+    for name, part in value.items() if isinstance(value, dict) else enumerate(value):
+        yield from _fields(part, (*path, name))
+
+
+def _may_change(path: FieldPath, value: Any) -> bool:
+    # Tools keep their logs in lists of `deps`, which a replay does not fill.
+    is_in_log = any(isinstance(name, int) for name in path[2:])
+    return is_in_log or bool(_CHANGING_NAME.search(str(path[-1])) or _TIMESTAMP.fullmatch(str(value)))
+
+
+def _shortened(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _shortened(part) for name, part in value.items()}
+    if isinstance(value, list):
+        return [_shortened(part) for part in value]
+    return shortened(value, MAX_TEXT) if isinstance(value, str) else value
+
+
+def answer_present_call(result: Any, injections: list[Injection]) -> None:
+    """Give the `ToolMessage` in a replayed result the id of the present call, or LangGraph would refuse it."""
+    call_id = next(filter(None, (each.call_id() for each in injections)), None)
+    if call_id is None:
+        return
+    messages = list(_tool_messages(result, MAX_DEPTH + 1))
+    if messages:  # a handoff passes on the whole history, which ends with its own message
+        messages[-1]["tool_call_id"] = call_id
+
+
+def _tool_messages(value: Any, depth: int) -> Iterator[dict[str, Any]]:
+    if type(value).__name__ == "Command":
+        value = getattr(value, "update", None)
+    if hasattr(value, "tool_call_id") and getattr(value, "type", "") == "tool":
+        yield vars(value)
+    elif isinstance(value, dict) and "tool_call_id" in value and "tool" in (value.get("role"), value.get("type")):
+        yield value
+    elif depth:
+        for part in value if isinstance(value, list | tuple) else _members(value).values():
+            yield from _tool_messages(part, depth - 1)
