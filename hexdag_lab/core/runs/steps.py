@@ -70,6 +70,7 @@ class StepIntent:
         is_quiet: Whether the other tasks of its scope have had time to repeat their steps.
         gone_items: The items of its map that have acted and are gone, if there are new ones.
         ends_attempt: Whether a question without an answer ends the attempt, instead of waiting in place.
+        renews: The id of the step whose question it keeps open, after a timeout in the user's code.
         is_keyed: Whether its item is named by the key of a dict.
         shared_inputs: Identifies the inputs without that item's value; empty if the tool may read that value unseen.
         identity: Identifies the call without its count, which is `number`. See `step_key`.
@@ -97,6 +98,7 @@ class StepIntent:
     gone_items: tuple[str, ...] = ()
     ask: Ask | None = None
     ends_attempt: bool = False
+    renews: str = ""
     is_keyed: bool = False
     shared_inputs: str = ""
     identity: str = ""
