@@ -317,6 +317,8 @@ def _node_scope(
         calls.is_private = is_private
     read_ids = partial(_input_ids, task, loaded, classes, upstream, world)
     attempt = AttemptSteps(task, calls, world.withdrawal, classes, read_ids, log, is_private, task.is_exclusive)
+    if task.confined is None:
+        attempt.notify = say
     return StepScope(attempt, world.broker if calls is None else calls.scope)
 
 

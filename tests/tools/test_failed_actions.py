@@ -26,7 +26,11 @@ def post(url):
 
 
 def with_urllib(url):
-    urllib.request.urlopen(f"{url}/refunds", b"{}").close()
+    try:
+        urllib.request.urlopen(f"{url}/refunds", b"{}").close()
+    except urllib.error.HTTPError as error:
+        error.close()
+        raise
 
 
 def with_own_error(url):

@@ -94,7 +94,7 @@ def test_a_request_stands_only_while_its_tool_is_unchanged(lab, book, edited, st
     assert (second.id == first.id) is stands
 
 
-def test_the_story_says_once_that_a_finished_stub_has_not_run(lab, book):
+def test_a_warning_says_once_that_a_finished_stub_has_not_run(lab, book, recwarn):
     def version(body):
         send = hx.tool(body)
         return hx.NodeSpec("work", lambda name: send(name), each="names")
@@ -103,17 +103,17 @@ def test_the_story_says_once_that_a_finished_stub_has_not_run(lab, book):
     result(run)
     run.reload(version(lambda name: note(book, name)), rerun=True)
     result(run)
-    assert str(run.story("work")).count("has new code") == 1
+    assert sum("has new code" in str(each.message) for each in recwarn) == 1
     run.rerun("work", actions=True)
     result(run)
     assert sorted(lines(book)) == ["a", "b"]
 
 
-def test_a_rule_that_returns_none_warns_once(lab):
+def test_a_rule_that_returns_none_warns_once(lab, recwarn):
     send = hx.tool(lambda name: name, approve=lambda name: None)
     run = start(lab, hx.NodeSpec("work", lambda name: send(name), each="names"), names=["a", "b"])
     assert result(run) == ["a", "b"]
-    assert str(run.story("work")).count("returned None") == 1
+    assert sum("returned None" in str(each.message) for each in recwarn) == 1
 
 
 # -- changed inputs

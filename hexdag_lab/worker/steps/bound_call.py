@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import warnings
 from collections.abc import Callable, Mapping
 from functools import partial
 from types import CodeType, FunctionType
@@ -156,7 +157,7 @@ class BoundCall:
         values = {**self._values, **self._flat()}
         return callback(**{name: values[name] for name in parameters if name in values})
 
-    def needs_vote(self, log: Callable[[str], None]) -> bool:
+    def needs_vote(self, log: Callable[[str], None], warn: Callable[[str], None] = warnings.warn) -> bool:
         approve = self.options.approve
         if not callable(approve):
             return approve
@@ -164,7 +165,7 @@ class BoundCall:
             verdict = self._call_with_some(approve)
             if verdict is None:
                 fix = "If a branch lacks its return, add it; otherwise return False"
-                log(f"{self.name} runs without a vote, because its approve= has returned None. {fix}")
+                warn(f"{self.name} runs without a vote, because its approve= has returned None. {fix}")
             return bool(verdict)
         except Exception as error:  # the user's function, on arguments that a model has made up
             log(f"{self.name} needs a vote, because its approve= has raised {type(error).__name__}")

@@ -127,14 +127,14 @@ class Invocation:
             with made_of(self._attempt.classes):
                 recorded = ending_of(grant.outcome, calls.attempt.link.fetch)
             if grant.why:
-                self._attempt.log_once(grant.why)
+                self._attempt.warn_once(grant.why)
             if recorded is not None:
                 answer_present_call(recorded.value, self._injections)
                 return recorded
             is_unreadable = True
 
     def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
-        needs_vote = self._call.needs_vote(self._attempt.log_once)
+        needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
         is_shown = needs_vote or calls.attempt.settings.models.text
         return self._scope.announce(
             kind="action" if self._is_action else "read_only",

@@ -13,10 +13,12 @@ from functools import cached_property
 from typing import Any, NamedTuple, NoReturn
 
 from ...core.base.errors import NoRetry, NotAllowed
+from ...core.base.safe_text import safe
 from ...core.base.secrets import secrets_among
 from ...core.runs.attempt import Task
 from ...core.runs.question import Ask, Question
 from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
+from ...core.runs.surroundings import RunNotice
 from ...model_calls.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from ...model_calls.exchange import wait
 from ...model_calls.recorder import Recorder, current_steps, in_scope
@@ -85,13 +87,15 @@ class AttemptSteps:
     tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)
     waiting_threads: set[threading.Thread] = field(default_factory=set)
     pid: int = field(default_factory=os.getpid)
-    _logged: set[str] = field(default_factory=set)
+    notify: Callable[[RunNotice], None] = lambda notice: None
+    _warned: set[str] = field(default_factory=set)
 
-    def log_once(self, text: str) -> None:
-        """Say something that may hold for each item of a map."""
-        if text not in self._logged:
-            self._logged.add(text)
+    def warn_once(self, text: str) -> None:
+        """Warn in the node's log and in the user's process, although it may hold for each item of a map."""
+        if text not in self._warned:
+            self._warned.add(text)
             self.log(text)
+            self.notify(RunNotice(text, safe(text)))
 
     @property
     def earlier(self) -> EarlierSteps:

@@ -65,6 +65,7 @@ def ask_about(current: ScopePass, intent: StepIntent, doubt: Doubt) -> Ask:
         needs_person=True,
         takes_result=True,
         step=intent.id,
+        doubt=doubt.text,
         cause=_cause_of(current, doubt),
         covers_all=doubt.covers_all,
     )
