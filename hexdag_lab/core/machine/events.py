@@ -490,12 +490,14 @@ class NodeRetrying(_OfNode):
     Attributes:
         due: When it is retried; None for immediately.
         rescue: If true, it is not retried, and the return value of its `on_error` will replace its result.
+        asks_again: Whether its models and people are asked again, as after `run.retry()`.
     """
 
     why: str
     due: float | None = None
     failure: Failure | None = None
     rescue: bool = False
+    asks_again: bool = False
 
 
 @record
