@@ -6,7 +6,7 @@ import asyncio
 import sys
 import time
 import warnings
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial, wraps
 from os import PathLike
@@ -29,6 +29,7 @@ from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import run_of
 from ..core.runs.budget import Budget
+from ..core.runs.dry_run import DryRun, dry_run_of
 from ..core.runs.model_calls import Models
 from ..core.runs.region import Region
 from ..core.runs.value import Kept
@@ -65,6 +66,7 @@ from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
+from .dry_runs import check_same_kind
 from .inbox import InboxList
 from .inputs import check_start, checked_goal
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
@@ -112,6 +114,8 @@ class StartOptions(TypedDict, total=False):
     policy: Policy | Preset | None
     tool_policy: Policy | Preset | None
     budget: Budget | Amount | None
+    dry_run: bool
+    allow: Sequence[str] | None
 
 
 class Lab:
@@ -272,6 +276,8 @@ class Lab:
         tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
         goal: str | None = None,
+        dry_run: bool = False,
+        allow: Sequence[str] | None = None,
     ) -> Run:
         """Start a run, and return while it works in the background.
 
@@ -286,6 +292,10 @@ class Lab:
             tool_policy: Whose votes decide the calls of tools that need approval. Defaults to the lab's.
             budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
             goal: What the run is for. All agents see it, and those with `plans=True` propose a graph for it.
+            dry_run: Whether its actions are only listed, in `Run.planned_actions`. It also skips nodes with
+                `effects=True`, and refuses HTTP requests that may write. Model calls are real and paid, and unmarked
+                code can still change files and databases, or send mail. This holds for the run's life and its forks.
+            allow: In a dry run, the hosts that may get any request, such as "search.example.com" or "localhost:6333".
 
         Returns:
             The run.
@@ -320,6 +330,7 @@ class Lab:
             tool_policy=tool_policy,
             budget=budget,
             goal=goal,
+            dry_run=dry_run_of(dry_run, allow),
         )
         if now is not dag:
             connection.given[id_] = dag
@@ -357,17 +368,25 @@ class Lab:
                 change `tool_policy` among those under which one person decides.
 
         Raises:
-            Refused: Outside of a notebook, or if another run follows it and has called an action.
+            Refused: Outside of a notebook, or if another run follows it and has called an action. Also if the run
+                exists with another `dry_run` or `allow`, or if a dry run would share its cells with a real run.
 
         Example:
             >>> run = lab.live("housing")
         """
         connection = self._connection
         id_ = checked_id(run_id or own_run(connection, shell_here()))
-        check_other_followers(connection, id_)
+        dry_run = dry_run_of(start.pop("dry_run", False), start.pop("allow", None))
+        exists = id_ in {row.id for row in self.runs()}
+        if exists:  # before `attach`, which would let a real run go on
+            new_run = "give lab.live another name"
+            if live_graph_of(connection, id_) is not None:
+                new_run = f"call lab.attach({id_!r}).unfollow(), and {new_run}"
+            check_same_kind(connection.read(id_), dry_run, flag="dry_run=True", new_run=new_run)
+        check_other_followers(connection, id_, is_dry_run=dry_run is not None)
         given = start.get("inputs")
         inputs = None if given is None else LiveInputs(given, connection.shipping.keep)
-        if id_ in {row.id for row in self.runs()}:
+        if exists:
             self.attach(id_)
             chosen_policy = None if self.policy == policy_of("solo") else self.policy
             options = {"policy": chosen_policy, "tool_policy": self.tool_policy, **start}
@@ -376,7 +395,7 @@ class Lab:
         else:
             check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
             how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}
-            self._start(Dag.of(), this_notebook(), run_id=id_, **how)
+            self._start(Dag.of(), this_notebook(), run_id=id_, dry_run=dry_run, **how)
         LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
         return self._watch_cells(Run(connection, id_))
 
@@ -405,6 +424,7 @@ class Lab:
         tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
         goal: str | None = None,
+        dry_run: DryRun | None = None,
     ) -> str:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
@@ -420,6 +440,7 @@ class Lab:
             tool_policy=None if for_tools is None else shipping.policy(for_tools),
             budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
             goal=checked_goal(goal),
+            dry_run=dry_run,
         )
 
     def attach(self, run_id: str) -> Run:

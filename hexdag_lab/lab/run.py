@@ -285,6 +285,20 @@ class Run:
         """
         return self.view.actions
 
+    @property
+    def dry_run(self) -> bool:
+        """Whether it only lists its actions: see `Lab.start`."""
+        return self.feed.state.dry_run is not None
+
+    @property
+    def planned_actions(self) -> list[RecordedStep]:
+        """In a dry run, the actions that the latest pass of each node and item would have run. A real run has none.
+
+        Example:
+            >>> [action.arguments for action in run.planned_actions if action.needs_vote]
+        """
+        return self.view.planned_actions
+
     def node(self, name: NodeRef) -> NodeView:
         """Return the state of one node, even if it was removed.
 
@@ -521,7 +535,7 @@ class Run:
         Raises:
             Refused: Outside of a notebook, or if the run follows another notebook.
         """
-        check_other_followers(self._connection, self.id)
+        check_other_followers(self._connection, self.id, is_dry_run=self.dry_run)
         LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over, inputs=None).update()
         return self
 

@@ -19,6 +19,7 @@ from ..core.machine.steps.inheritance import actions_to_inherit
 from ..core.machine.steps.record import StepEntry
 from ..core.machine.studies.opening import opened
 from ..core.runs.budget import Budget
+from ..core.runs.dry_run import DryRun
 from ..core.runs.model_calls import DEFAULT_MODELS, Models
 from ..core.runs.run import NodeState, Outcome
 from ..core.runs.value import Kept
@@ -56,6 +57,7 @@ def start(
     inherited: tuple[StepEntry, ...] = (),
     goal: str = "",
     is_fork: bool = False,
+    dry_run: DryRun | None = None,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -97,6 +99,7 @@ def start(
             inherited=inherited,
             goal=goal,
             is_fork=is_fork,
+            dry_run=dry_run,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
@@ -157,6 +160,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         done=done,
         goal=state.discussion.goal,
         is_fork=True,
+        dry_run=state.dry_run,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
 

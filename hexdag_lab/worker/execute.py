@@ -107,6 +107,8 @@ def execute(
         calls = None if world.answers is None else calls_of(task, say, world, is_private=True)
         points = SafePoints(task, world.worker, say, world.answers)
         try:
+            if task.effects and task.dry_run is not None:
+                raise Skip("it has effects=True, and this is a dry run")
             with recording_loading(calls, world):
                 loaded = with_own_agents(load(code, task.code.partition(".")[0]), code, task, say)
             began = time.perf_counter()  # the imports of a new worker are not the node's work

@@ -15,6 +15,7 @@ class FollowingRun(ABC):
 
     run_id: str
     notebook: str
+    is_dry_run: bool = False
 
     @property
     @abstractmethod

@@ -129,7 +129,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
         tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
-        known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal,
+        known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal, dry_run=m.dry_run,
     )  # fmt: skip
     inherit(step, m.inherited)
     if not m.is_fork or step.state.lacks_plan:

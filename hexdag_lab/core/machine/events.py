@@ -17,6 +17,7 @@ from ..dag.dag import Dag
 from ..proposals.proposal import Check, Effect, Judgement, Proposal
 from ..runs.agent_calls import Call
 from ..runs.budget import Budget
+from ..runs.dry_run import DryRun
 from ..runs.files import Files
 from ..runs.items import ItemReport
 from ..runs.model_calls import DEFAULT_MODELS, Models
@@ -93,6 +94,7 @@ class RunStarted(Event):
         fence: The number after which its attempts count, because a deleted run with the same id has used the others.
         defined_in: The path of the script, module or notebook that defines its graph; empty if it is not known.
         earlier_actions: The digests of the latest actions of earlier runs, each with its run.
+        dry_run: None for a real run.
     """
 
     run: str
@@ -115,6 +117,7 @@ class RunStarted(Event):
     tool_credits: FrozenDict[ToolCredit] = FrozenDict()
     earlier_actions: FrozenDict[str] = FrozenDict()
     goal: str = ""
+    dry_run: DryRun | None = None
 
 
 @record

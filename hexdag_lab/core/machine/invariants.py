@@ -86,6 +86,8 @@ def _money(state: RunState) -> Iterator[str]:
 def _steps(state: RunState) -> Iterator[str]:
     steps = state.steps
     actions = [entry for entry in steps.entries.values() if entry.intent.kind == "action"]
+    if actions and state.dry_run is not None:
+        yield "a dry run has an action"
     if set(steps.running) != {entry.id for entry in actions if entry.state == "running"}:
         yield "the list of running actions is wrong"
     started = [entry for entry in actions if entry.call and not entry.is_replay]

@@ -19,6 +19,7 @@ from ..proposals.steer import Steer
 from ..runs.agent_calls import Call
 from ..runs.budget import Budget
 from ..runs.change_summary import ChangeSummary
+from ..runs.dry_run import DryRun
 from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
@@ -88,6 +89,7 @@ class StartRun(_Sent):
     inherited: tuple[StepEntry, ...] = ()
     goal: str = ""
     is_fork: bool = False
+    dry_run: DryRun | None = None
 
 
 @record

@@ -18,6 +18,7 @@ from ..proposals.turn import Discussion
 from ..runs.agent_calls import Usage
 from ..runs.attempt import Spending
 from ..runs.budget import Budget
+from ..runs.dry_run import DryRun
 from ..runs.files import Files
 from ..runs.question import Question
 from ..runs.rank import Ranks, ranked
@@ -156,6 +157,7 @@ class RunState(NamedTuple):
     defined_in   the path of the script, module or notebook that defines its graph; empty if it is not known
     ledger       its calls of language models;  steps  what its scopes have done, and what they wait for
     discussion   its goal, and what agents were asked and have answered
+    dry_run      makes this a run that only lists its actions
     """
 
     run: str = ""
@@ -222,6 +224,7 @@ class RunState(NamedTuple):
     steps: StepRecord = StepRecord()
     trial_records: FrozenDict[TrialRecord] = FrozenDict()
     discussion: Discussion = Discussion()
+    dry_run: DryRun | None = None
 
     @property
     def started(self) -> bool:

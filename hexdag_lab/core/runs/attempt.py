@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from ..base.canon import hash_of
 from ..base.speedups import wide
 from ..dag.changeset import Changeset
+from .dry_run import DryRun
 from .files import Site
 from .items import Each
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
@@ -89,6 +90,7 @@ class Task(NamedTuple):
     is_rewind: bool = False
     avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     goal: str = ""  # of the run, if an agent runs the node
+    dry_run: DryRun | None = None  # None: its run is real
 
     @property
     def id(self) -> AttemptId:

@@ -24,7 +24,8 @@ from .value import Kept
 MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
 MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
 
-StepKind = Literal["action", "read_only", "question"]
+StepKind = Literal["action", "read_only", "question", "planned", "refused"]
+"""A dry run has "planned" in place of "action", and "refused" for an HTTP request that it has not sent."""
 
 
 @record

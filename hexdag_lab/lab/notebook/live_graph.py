@@ -78,7 +78,7 @@ def shell_here() -> InteractiveShell:
     return shell
 
 
-def check_other_followers(connection: Connection, run_id: str) -> None:
+def check_other_followers(connection: Connection, run_id: str, *, is_dry_run: bool) -> None:
     """Call this before a run follows the cells. Each run that does so runs every node, with its calls and actions."""
     if live_graph_of(connection, run_id) is not None:
         return
@@ -86,6 +86,9 @@ def check_other_followers(connection: Connection, run_id: str) -> None:
     for other in followers:
         if not isinstance(other, LiveGraph) or other.shell is not shell or other._connection is not connection:
             continue
+        if is_dry_run and not other.is_dry_run:
+            text = f"the real run {other.run_id} follows these cells, so it would act on each edit of the dry run"
+            raise Refused(text, rule="followed", fix=f"call lab.attach({other.run_id!r}).unfollow() first")
         text = f"run {other.run_id} follows these cells already, so each node would run in {run_id} too"
         fix = f"call lab.attach({other.run_id!r}).unfollow() first, and delete the nodes that {run_id} must not run"
         if actors := other.feed.state.steps.actors:
@@ -166,6 +169,7 @@ class LiveGraph(FollowingRun):
         self, connection: Connection, run_id: str, *, repeat: float, take_over: bool, inputs: LiveInputs | None
     ) -> None:
         self._connection, self.run_id, self._repeat, self._inputs = connection, run_id, repeat, inputs
+        self.is_dry_run = self.feed.state.dry_run is not None
         self.shell = shell_here()
         self.notebook = notebook_name(self.shell)
         self.sync = GraphSync()

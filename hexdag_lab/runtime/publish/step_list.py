@@ -30,6 +30,9 @@ class RecordedStep:
         approved_by: The voters who have said yes to an action, or who has answered a question.
         state: "waiting" for people, "running", "done", "raised", "rejected", "dropped" before it ran, or "unknown".
         is_action: Whether it is a call of an `hx.tool` that is not read-only.
+        is_planned: Whether a dry run has only listed that action. Its `result` is then that of its stand-in.
+        is_refused: Whether it is an HTTP request that a dry run has not sent. Its `error` says what to do.
+        needs_vote: Whether its tool's `approve=` asks for a vote on this call.
         depth: The number of tool calls inside which it was taken. It follows the innermost of them in the list.
         id: Unique in its run.
         request: The id of the proposal or question that it waits for, or that has decided it.
@@ -52,6 +55,9 @@ class RecordedStep:
     approved_by: tuple[str, ...] = ()
     state: StepState = "done"
     is_action: bool = False
+    is_planned: bool = False
+    is_refused: bool = False
+    needs_vote: bool = False
     depth: int = 0
     id: str = ""
     request: str = ""
@@ -64,13 +70,17 @@ class RecordedStep:
         return self.node if self.item is None else f"{self.node}[{self.item!r}]"
 
     def __str__(self) -> str:
+        if self.is_refused:
+            return safe_line(f"request {self.name} · refused in this dry run")
         parts = [self.name]
         if self.kind == "tool":
             is_hidden = self.why_no_text and not self.arguments
             parts = [call_text(self.name, "" if is_hidden else json.dumps(self.arguments))]
         if self.state != "done":
             parts.append(self.state)
-        if self.replayed:
+        if self.is_planned:
+            parts.append("planned, would need a vote" if self.needs_vote else "planned")
+        elif self.replayed:
             parts.append("replayed")
         if not self.recorded:
             parts.append("not recorded")
@@ -95,4 +105,5 @@ def proposed_step(call: ProposedCall) -> RecordedStep:
         injected=json.loads(call.injected or "{}"),
         state="waiting",
         is_action=True,
+        needs_vote=True,
     )

@@ -79,6 +79,14 @@ class StepReader:
             found.append(replace(step, item=passes.item_of(passes.key_of_scope(entry.intent.place.root), step.item)))
         return found
 
+    def planned_actions(self) -> list[RecordedStep]:
+        """Return the actions that the latest passes of a dry run have listed, by node and item."""
+        state = self._state
+        if state.dry_run is None:
+            return []
+        nodes = [node for wave in state.dag.waves for node in sorted(wave) if state.steps.of_node(node).marked]
+        return [step for node in nodes for step in self.steps(node) if step.is_planned]
+
     def of_pass(self, entries: Sequence[PassEntry]) -> Iterator[RecordedStep]:
         """Yield the steps of a pass, with the unmarked tools, and with the steps inside tools."""
         steps = [self._step(entry) for entry in entries]
@@ -121,7 +129,10 @@ class StepReader:
             seconds=0.0 if outcome is None or entry.is_replay else outcome.seconds,
             approved_by=entry.approved_by,
             state=entry.state,
-            is_action=intent.kind == "action",
+            is_action=intent.kind in ("action", "planned"),
+            is_planned=intent.kind == "planned",
+            is_refused=intent.kind == "refused",
+            needs_vote=intent.needs_vote,
             id=entry.id,
             request=entry.request,
             why_no_text=why,
@@ -190,7 +201,7 @@ def _renamed_tools(later: Sequence[RecordedStep], asked: set[str]) -> Iterator[R
     for step in later:
         if step.kind == "model":
             return
-        if step.kind == "tool" and step.name not in asked:
+        if step.kind == "tool" and not step.is_refused and step.name not in asked:
             yield step
 
 

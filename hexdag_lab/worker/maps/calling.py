@@ -127,6 +127,8 @@ class ItemCaller:
             return None
         if scope.error is not None:
             return ItemOutcome("failed", failure=failure_of(NoRetry(scope.error)))
+        if outcome.failure is not None and scope.attempt.task.dry_run is not None:
+            outcome = outcome._replace(failure=scope.stand_ins.explain(outcome.failure, arguments))
         if outcome.failure is not None and self._loaded.on_error is None and (calls := scope.calls) is not None:
             return outcome._replace(is_denied=calls.is_denied and not calls.attempt.has_answers)
         return outcome

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
@@ -33,7 +34,7 @@ class Rejected(str):
 class ToolOptions(NamedTuple):
     """The arguments of `hx.tool`."""
 
-    read_only: bool = False
+    read_only: bool | Callable[..., Any] = False
     idempotent: bool = False
     approve: bool | Callable[..., Any] = False
     rejected: Callable[[str], Any] | None = None
@@ -116,6 +117,15 @@ class BoundCall:
         self._values = dict(bound.arguments)
         if (owner := owner_of(function)) is not None:
             self._values = {SELF: owner, **self._values}
+        if callable(options.read_only):
+            self.options = self._options_for_call(options.read_only)
+
+    def _options_for_call(self, is_read_only: Callable[..., Any]) -> ToolOptions:
+        """A call that only reads needs no vote. In doubt, it is an action."""
+        with suppress(Exception):  # the user's function, on arguments that a model has made up
+            if self._call_with_some(is_read_only):
+                return self.options._replace(read_only=True, approve=False)
+        return self.options._replace(read_only=False)
 
     def _flat(self) -> dict[str, Any]:
         """Return the arguments, with the items of `**kwargs` as arguments of their own."""

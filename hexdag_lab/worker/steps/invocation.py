@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
-from ...core.runs.steps import StepGrant, StepOutcome, call_text, step_key
+from ...core.runs.steps import StepGrant, StepKind, StepOutcome, call_text, step_key
 from ...model_calls.attempt_calls import CallScope
 from ...model_calls.exchange import wait, wait_async
 from ...model_calls.recorder import in_scope
@@ -98,7 +98,7 @@ class Invocation:
             ending = await self._until_decided(calls, number)
         except _ArgumentsChanged:
             calls.free_count(identity, number)
-            return await Invocation(self._call, self._scope, is_async=self._is_async).run()
+            return await type(self)(self._call, self._scope, is_async=self._is_async).run()
         except BaseException:  # it has no outcome, so the caller's next try is the same call
             calls.free_count(identity, number)
             raise
@@ -137,7 +137,7 @@ class Invocation:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
         is_shown = needs_vote or calls.attempt.settings.models.text
         return self._scope.announce(
-            kind="action" if self._is_action else "read_only",
+            kind=self._kind(),
             name=self._name,
             key=step_key(self._identity.identity, number),
             digest=self._identity.digest,
@@ -156,6 +156,9 @@ class Invocation:
             injected_ids=self._injected.ids,
             settings=self._settings() if needs_vote else "",
         )
+
+    def _kind(self) -> StepKind:
+        return "action" if self._is_action else "read_only"
 
     def _code(self) -> ToolCode:
         """Taken at the tool's first call in the attempt, before it has changed its globals."""
@@ -239,7 +242,7 @@ class Invocation:
                 began = time.perf_counter()
                 has_run = True
                 with in_scope(inside.recorder, inside):
-                    ending = await self._ending_of(shown.run)
+                    ending = await self._execute(shown)
                 # A pause leaves no record, unless the tool has called others, which its next try has to replay.
                 has_run = not ending.is_pause or bool(inside.tools)
                 outcome = self._outcome(calls, inside, ending, time.perf_counter() - began)
@@ -254,6 +257,9 @@ class Invocation:
         if ending.is_pause or ending.is_interrupted:
             ending.result()
         return ending, outcome
+
+    async def _execute(self, call: BoundCall) -> ToolEnding:
+        return await self._ending_of(call.run)
 
     async def _record(self, calls: CallScope, ticket: StepTicket, ending: ToolEnding, outcome: StepOutcome) -> None:
         ended = ToolEnded(ticket, outcome, Future())

@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, NamedTuple, NoReturn
+from weakref import WeakKeyDictionary
 
 from ...core.base.errors import NoRetry, NotAllowed
 from ...core.base.safe_text import safe
@@ -28,6 +29,7 @@ from ...pickling.pickler import Classes
 from ..process.withdrawal import Withdrawal
 from ..safepoint import Displaced
 from .sent_requests import SentRequest
+from .stand_ins import StandInUse
 from .tool_code import ToolCode
 
 MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its threads
@@ -109,6 +111,11 @@ class AttemptSteps:
     @cached_property
     def input_ids(self) -> InputIds:
         return InputIds("", "") if self.read_input_ids is None else self.read_input_ids()
+
+    @cached_property
+    def stand_in_digests(self) -> WeakKeyDictionary[Callable[..., Any], str]:
+        """Each is taken at the first call, before the stand-in has changed its globals."""
+        return WeakKeyDictionary()
 
     @cached_property
     def secrets(self) -> list[str]:
@@ -193,6 +200,11 @@ class StepScope:
     requests: list[SentRequest] | None = None
     action_errors: list[BaseException] = field(default_factory=list)
     tries: Counter[str] = field(default_factory=Counter)
+
+    @cached_property
+    def stand_ins(self) -> StandInUse:
+        """In a dry run, what its node or item got in place of real results."""
+        return StandInUse() if self.outer is None else self.outer.stand_ins
 
     @property
     def root(self) -> StepScope:

@@ -18,6 +18,7 @@ from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .invocation import Invocation, closures_of_nodes
+from .planned_action import PlannedAction
 from .scope import StepScope, current_scope
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -26,7 +27,7 @@ only_runs_nodes = threading.Event()  #: set in a worker's process, where no code
 
 
 class _Options(TypedDict, total=False):
-    read_only: bool
+    read_only: bool | Callable[..., Any]
     idempotent: bool
     approve: bool | Callable[..., Any]
     rejected: Callable[[str], Any] | None
@@ -42,7 +43,7 @@ def tool(
     function: Callable[..., Any] | None = None,
     /,
     *,
-    read_only: bool = False,
+    read_only: bool | Callable[..., Any] = False,
     idempotent: bool = False,
     approve: bool | Callable[..., Any] = False,
     rejected: Callable[[str], Any] | None = None,
@@ -77,12 +78,14 @@ def tool(
 
     Args:
         function: The tool. It keeps its signature, its docstring, and whether it is async.
-        read_only: Whether it changes nothing, so that it may run again.
+        read_only: Whether it changes nothing, so that it may run again: True, or a function of any of the tool's
+            parameters. A call for which that function is true needs no vote. If it raises, the call is an action.
         idempotent: Whether it may run again if its outcome is unknown. See `RunContext.idempotency_key`.
         approve: Whether a call needs a vote: True, or a function of any of the tool's parameters.
         rejected: Turns the text of a rejection into the result, or raises. By default, the result is `Rejected`.
         key: A function of any of the tool's parameters, whose result identifies a call in place of all arguments.
-        dry_run: A function that stands in for the tool in trials and studies.
+        dry_run: A function that stands in for the tool in dry runs, trials and studies. It takes any of the tool's
+            parameters. Without one, an action of a dry run returns "Done.", or None if it is declared with `-> None`.
 
     Raises:
         SchemaError: If the function cannot be a tool, or the options do not suit it.
@@ -130,7 +133,7 @@ def call_tool(
     scope = _scope_for(call)
     if scope is None:
         return call.run()
-    return Invocation(call, scope, is_async=False).run_blocking().result()
+    return _invocation(call, scope, is_async=False).run_blocking().result()
 
 
 async def call_async_tool(
@@ -143,8 +146,14 @@ async def call_async_tool(
     scope = _scope_for(call)
     if scope is None:
         return await call.run()
-    ending = await Invocation(call, scope, is_async=True).run()
+    ending = await _invocation(call, scope, is_async=True).run()
     return ending.result()
+
+
+def _invocation(call: BoundCall, scope: StepScope, *, is_async: bool) -> Invocation:
+    if scope.attempt.task.dry_run is None or call.options.read_only:
+        return Invocation(call, scope, is_async=is_async)
+    return PlannedAction(call, scope, is_async=is_async)
 
 
 def _needs_stand_in(call: BoundCall) -> bool:
@@ -203,14 +212,14 @@ def _check_function(function: Any) -> None:
 def _check_options(name: str, function: Callable[..., Any], options: ToolOptions) -> None:
     for option, value in options._asdict().items():
         is_flag = option in ("read_only", "idempotent", "approve")
-        takes_function = option not in ("read_only", "idempotent")
+        takes_function = option != "idempotent"
         if not ((isinstance(value, bool) if is_flag else value is None) or (takes_function and callable(value))):
             wanted = " or ".join(["True or False"] * is_flag + ["a function"] * takes_function)
             raise SchemaError(f"{name}: {option}= must be {wanted}, not {brief(value)}")
-    if options.read_only and options.approve:
+    if options.read_only is True and options.approve:
         text = f"{name}: a read_only tool may run again, but a vote covers one call"
         raise SchemaError(f"{text}; leave out read_only=True")
-    for option, callback in (("approve", options.approve), ("key", options.key)):
+    for option, callback in (("read_only", options.read_only), ("approve", options.approve), ("key", options.key)):
         if callable(callback):
             _check_callback(f"{name}: {option}=", callback, without_partial(function))
 

@@ -214,7 +214,7 @@ def task_of(state: RunState, name: str) -> Task:
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
         in_notebook=_has_cells(state.versions), first_fence=state.fence, calls=_call_settings(state),
         steps=_earlier_steps(state, name), is_exclusive=spec.exclusive is not None,
-        goal=state.discussion.goal if spec.agent else "",
+        goal=state.discussion.goal if spec.agent else "", dry_run=state.dry_run,
     )  # fmt: skip
 
 

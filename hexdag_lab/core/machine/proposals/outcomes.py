@@ -104,6 +104,8 @@ def trust_now(state: RunState) -> Trust:
 
 def lessons(state: RunState) -> tuple[Lesson, ...]:
     """The outcomes of the decided proposals, in the order of the decisions."""
+    if state.dry_run is not None:  # nothing was at stake
+        return ()
     changes = (p for p in state.proposals.values() if p.call is None)  # calls of tools have a credit of their own
     decided = sorted((p for p in changes if p.terminal), key=lambda p: (p.decided_at or 0.0, p.id))
     applied = {p.version: p.changeset for p in decided if p.version is not None}

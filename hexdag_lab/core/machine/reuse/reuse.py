@@ -81,6 +81,8 @@ def index_replaced(step: Step, before: RunState, node: str) -> None:
 
 
 def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
+    if step.state.dry_run is not None:  # any result may rest on a stand-in, or on a refusal that its code has caught
+        return
     made, result = rec.reuse.made, rec.result
     if rec.state is not NodeState.SUCCEEDED or made is None or result is None or result.where == "pool":
         return

@@ -31,7 +31,7 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     scope = _with_step(scope, entry, is_new=entry.id not in state.steps.entries)
     if e.supersedes:
         scope = scope._replace(expected=())
-    if e.step.kind != "question":
+    if e.step.kind not in ("question", "refused"):
         scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
         steps = note_marked(steps, e.node, e.step.name)
     if e.diverges:

@@ -156,7 +156,8 @@ class ScopePass(NamedTuple):
         if entry.state == "rejected" or entry.id in self.state.steps.waits:
             return rule.votes
         if entry.intent.kind == "question":
-            return rule.answers
+            is_draft = self.state.dry_run is not None and rule.results == "all"  # or each edit would ask again
+            return "all" if is_draft else rule.answers
         if entry.state == "raised" and (entry.intent.kind == "action" or rule.results == "all"):
             return rule.errors
         return rule.actions if entry.intent.kind == "action" else rule.results
@@ -170,6 +171,8 @@ class ScopePass(NamedTuple):
         """Whether what people have said to a step, or will say, holds for this pass."""
         if self.owns(entry):
             return True
+        if self.state.dry_run is not None:  # nothing acts on the answer, so it need not matter what has led to it
+            return self.counts(entry)
         return self.counts(entry) and entry.pass_id >= self.scope.diverged_in and self.has_repeated(entry)
 
     def has_repeated(self, entry: StepEntry) -> bool:

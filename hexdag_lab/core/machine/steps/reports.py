@@ -13,6 +13,7 @@ from . import waits
 from .announced import AGAIN, REPLACED, drop, grant_for
 from .asked_questions import AnnouncedQuestion
 from .passes import pass_id_of
+from .planned_calls import DryRunCall
 from .tool_calls import AnnouncedCall
 
 
@@ -78,7 +79,8 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
     known = step.state.steps.entries.get(intent.id)
     if known is not None and known.state != "waiting":
         return grant_for(step.state, known)
-    kind = AnnouncedQuestion if intent.kind == "question" else AnnouncedCall
+    of_calls = AnnouncedCall if step.state.dry_run is None else DryRunCall
+    kind = AnnouncedQuestion if intent.kind == "question" else of_calls
     announced = kind(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
     if announced.current.is_outdated:
         return StepGrant("refuse", why="its item has started again")

@@ -232,6 +232,7 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
         done=FrozenDict(done),
         known=FrozenDict(known),
         models=state.ledger.models,
+        dry_run=state.dry_run,
         inherited=actions_to_inherit(state, chain(version.dag, terms.may_change, *judges)),
     )
     step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id, planners_of(state, terms))))

@@ -48,6 +48,7 @@ def start(step: Step, m: ms.StartStudy) -> None:
         done=run.done,
         known=run.known,
         models=run.models,
+        dry_run=run.dry_run,
     )
     step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by, planners=m.planners)
     inherit(step, run.inherited)

@@ -1,0 +1,27 @@
+"""Keeps a dry run from being opened as a real one, and the reverse."""
+
+from __future__ import annotations
+
+from ..core.base.errors import Refused
+from ..core.base.wording import listed
+from ..core.machine.state import RunState
+from ..core.runs.dry_run import DryRun
+
+
+def check_same_kind(state: RunState, wanted: DryRun | None, *, flag: str, new_run: str) -> None:
+    """Raise `Refused` unless an existing run is what its caller takes it for.
+
+    `flag` is how that caller asks for a dry run, and `new_run` says how it starts another run."""
+    if state.dry_run == wanted:
+        return
+    if state.dry_run is None:
+        text = f"run {state.run} is a real run, whose actions do run, and it cannot become a dry run"
+        fix = f"for a dry run, {new_run}"
+    elif wanted is None:
+        text = f"run {state.run} is a dry run, and cannot become a real one"
+        fix = f"add {flag} to continue it. For a real run, {new_run}"
+    else:
+        hosts = listed(list(state.dry_run.allow) or ["no host"])
+        text = f"the dry run {state.run} allows {hosts}, and that cannot change"
+        fix = f"for other hosts, {new_run}"
+    raise Refused(text, rule="dry-run", fix=fix)

@@ -1,0 +1,67 @@
+"""`PlannedAction`: the call of an action in a dry run. It is recorded like any other, but only its stand-in runs."""
+
+from __future__ import annotations
+
+from functools import partial
+from types import FunctionType
+
+from ...core.base.errors import NotAllowed
+from ...core.runs.steps import StepKind, StepOutcome
+from ...model_calls.attempt_calls import CallScope
+from ...model_calls.tickets import StepTicket
+from .bound_call import BoundCall
+from .invocation import Invocation
+from .outcomes import ToolEnding, outcome_of
+from .scope import StepScope
+from .stand_ins import default_result, stand_in_digest
+from .tool_code import ToolCode
+
+
+class PlannedAction(Invocation):
+    def _kind(self) -> StepKind:
+        return "planned"
+
+    def _code(self) -> ToolCode:
+        """Its digest is that of the stand-in. An empty one lets the stand-in run in each pass."""
+        stand_in, known = self._call.options.dry_run, self._attempt.stand_in_digests
+        if not isinstance(stand_in, FunctionType):
+            return super()._code()._replace(digest="")
+        if stand_in not in known:
+            known[stand_in] = stand_in_digest(stand_in)
+        return super()._code()._replace(digest=known[stand_in])
+
+    def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
+        """A trial gives no idempotency key, and without one the inside would be that of a read-only tool."""
+        inside = super()._enter(calls, ticket, call)
+        inside.call = call or ticket.id
+        return inside
+
+    async def _execute(self, call: BoundCall) -> ToolEnding:
+        if call.options.dry_run is None:
+            return await self._ending_of(partial(self._default_result, call))
+        ending = await self._ending_of(call.dry_run)
+        if isinstance(ending.error, Exception):  # most frameworks show it only to the model
+            kind = type(ending.error).__name__
+            self._scope.stand_ins.errors[kind] = self._name
+            self._attempt.log_once(f"the dry_run= of {self._name} has raised {kind}")
+        return ending
+
+    def _default_result(self, call: BoundCall) -> str | None:
+        try:
+            result = default_result(call)
+        except NotAllowed as error:
+            self._scope.fail(error)
+        if result is not None:
+            self._scope.stand_ins.defaults.add(self._name)
+        return result
+
+    def _outcome(self, calls: CallScope, inside: StepScope, ending: ToolEnding, seconds: float) -> StepOutcome:
+        """Nothing has acted, so no error leaves a doubt."""
+        if ending.is_pause or ending.is_interrupted:
+            return StepOutcome("raised", error="its stand-in was interrupted", seconds=seconds)
+        is_kept = calls.attempt.settings.models.text and not (calls.refusal or self._attempt.signal)
+        return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
+
+    async def _dry_run(self) -> ToolEnding:
+        self._attempt.has_used_dry_run = True
+        return await self._execute(self._call)
