@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import time
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple, TypedDict, Unpack
 
@@ -11,6 +12,7 @@ from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.errors import HexdagError, NotAllowed, Refused
 from ..core.base.safe_text import safe_line
+from ..core.base.secrets import secrets_among
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
@@ -24,9 +26,10 @@ from ..core.machine.proposals.other_results import set_in_name_of, with_late_rer
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
+from ..core.proposals.corrections import changed_arguments, secret_in_correction
 from ..core.proposals.proposal import Proposal, ProposalState, Request
 from ..core.proposals.steer import Steer
-from ..core.proposals.tool_call import only_by_its_node
+from ..core.proposals.tool_call import only_by_its_node, takes_no_arguments
 from ..core.runs.budget import Budget
 from ..core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
 from ..runtime.publish.feed import Feed
@@ -67,6 +70,8 @@ class BallotOptions(TypedDict, total=False):
     most_lost: float | None
     most_cost: float | None
     in_bulk: bool
+    arguments: Mapping[str, Any] | None
+    for_all: bool
 
 
 class ProposalOptions(TypedDict, total=False):
@@ -249,12 +254,15 @@ class ProposalHandle(ProposalView):
         most_lost: float | None = None,
         most_cost: float | None = None,
         in_bulk: bool = False,
+        arguments: Mapping[str, Any] | None = None,
+        for_all: bool = False,
     ) -> Voted | None:
         """Cast a ballot. While the vote is open, the last ballot of each voter counts.
 
         Args:
             by: The voter.
-            choice: "approve", "reject", "abstain" or "request_changes". True approves, and False rejects.
+            choice: "approve", "reject", "abstain" or "request_changes". True approves, and False rejects. A call that
+                has an `earlier_step` also takes "it was done": it then gets that result, and does not run.
             reason: The voter's reason, which the proposer can read.
             via: Where the ballot was cast, for the audit.
             nodes: The nodes that a request for changes is about.
@@ -262,6 +270,10 @@ class ProposalHandle(ProposalView):
             most_lost: For an approval, the maximum seconds of work that applying the change may discard.
             most_cost: For an approval, the maximum cost of the change. Above either limit, the voter is asked again.
             in_bulk: Whether the voter decides many proposals at once. Such a yes earns agents no trust.
+            arguments: For the approval of a call, new values for some of its plain arguments. Only a person whose yes
+                alone decides may give them, and only if a model has asked for the call, or its tool has `edited=`.
+            for_all: With "it was done", also answer the node's other calls of that tool in which only prose differs:
+                those that wait, and those that come before the run is next changed.
 
         Returns:
             None, or a remark: that this ballot replaces an earlier one, that it is saved until the lab has a leader,
@@ -271,12 +283,24 @@ class ProposalHandle(ProposalView):
         Raises:
             NotAllowed: If `by` has no vote on this proposal.
             AlreadyDecided: If the proposal is not open.
+            Refused: If the call cannot take these `arguments`. The vote stays open.
 
         Example:
             >>> p.vote("dana", "approve", "cheap enough")
+            >>> call.vote("dana", "approve", arguments={"amount": 450})
         """
         message = self._ballot(
-            by, choice, reason, via, nodes=nodes, seen=seen, most_lost=most_lost, most_cost=most_cost, in_bulk=in_bulk
+            by,
+            choice,
+            reason,
+            via,
+            nodes=nodes,
+            seen=seen,
+            most_lost=most_lost,
+            most_cost=most_cost,
+            in_bulk=in_bulk,
+            arguments=arguments,
+            for_all=for_all,
         )
         old = self._proposal.cast().get(message.by)
         deciders = self._deciders_instead_of(message.by)
@@ -360,7 +384,19 @@ class ProposalHandle(ProposalView):
             most_lost=ceiling(about.get("most_lost"), "most_lost", said),
             most_cost=ceiling(about.get("most_cost"), "most_cost", said),
             in_bulk=bool(about.get("in_bulk")),
+            arguments=self._changed(about.get("arguments")),
+            for_all=bool(about.get("for_all")),
         )
+
+    def _changed(self, arguments: Mapping[str, Any] | None) -> str:
+        if arguments is None:
+            return ""
+        if (call := self._proposal.call) is None:
+            raise takes_no_arguments(self._id)
+        changed = changed_arguments(call, arguments)
+        if any(secret in changed for secret in secrets_among(os.environ)):  # the controller knows only their looks
+            raise secret_in_correction("arguments")
+        return changed
 
     def judge(self, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
         """Record how the decided proposal turned out, or would have if it was rejected. Voters earn trust from this.

@@ -199,7 +199,7 @@ class CastBallot(_Sent):
 
     nodes   which ones a request for changes is about
     seen    the effect digest (hex) that the voter looked at; if it is another one by now, the ballot is refused
-    most_lost, most_cost, in_bulk   as in `Ballot`
+    most_lost, most_cost, in_bulk, arguments, for_all   as in `Ballot`
     renews  an expired proposal; `proposal` is the id of its renewal, which this ballot opens if nobody has yet
     """
 
@@ -215,6 +215,8 @@ class CastBallot(_Sent):
     most_cost: float | None = None
     renews: str = ""
     in_bulk: bool = False
+    arguments: str = ""
+    for_all: bool = False
 
 
 @record

@@ -18,6 +18,7 @@ from ..evidence.evidence import Evidence
 from ..evidence.fix_summary import FixSummary
 from ..evidence.proposed_parts import ProposedPart, proposed_parts
 from ..runs.budget import Budget
+from ..runs.correction import Correction
 from ..runs.experiment import Evaluation
 from ..studies.terms import THE_STUDY, StudyExtension, StudyTerms
 from ..votes.advice import Advice, Reviewer
@@ -383,7 +384,23 @@ class Proposal:
 
     def without_call_text(self) -> Proposal:
         """Return it for files and other hosts, which get no arguments of a tool."""
-        return self if self.call is None else replace(self, call=self.call.without_text())
+        if self.call is None:
+            return self
+        ballots = tuple(ballot.without_text() if ballot.arguments else ballot for ballot in self.ballots)
+        return replace(self, call=self.call.without_text(), ballots=ballots)
+
+    @property
+    def correction(self) -> Correction | None:
+        """What the approver of a call has changed in it."""
+        ballot = next((ballot for ballot in self.ballots if ballot.arguments), None)
+        if ballot is None or self.call is None:
+            return None
+        return Correction(ballot.arguments, ballot.voter, ballot.reason, self.call.tells_model)
+
+    @property
+    def was_done(self) -> bool:
+        """Whether a person has decided that its call gets the result of an earlier one."""
+        return self.call is not None and self.state is ProposalState.SUPERSEDED
 
     @property
     def changes_graph(self) -> bool:
@@ -469,6 +486,8 @@ class Proposal:
             return Tally(Opinion(Verdict.NO, self.why), (), ())
         at = now if self.decided_at is None else self.decided_at
         opinion = opinion_of(policy, self.cast(), self.electorate, at)
+        if self.was_done:
+            opinion = Opinion(Verdict.NO, self.why)
         earned = policy.weights(self.electorate) if policy.learns() else {s.id: s.weight for s in self.electorate.seats}
         weights = tuple((seat.id, earned.get(seat.id, Fraction(0))) for seat in self.electorate.seats)
         if viewer is not None and self.sealed_to(viewer, policy):

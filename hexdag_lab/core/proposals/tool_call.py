@@ -11,6 +11,21 @@ from ..runs.steps import call_text
 
 
 @record
+class EarlierCall:
+    """The action whose result a call gets if a person says that it was done.
+
+    Attributes:
+        step: The id of its step.
+        arguments: Those that it ran with, as a JSON object; empty if they were not stored.
+        is_reworded: Whether it has a result, and only prose differs. One answer can cover all such calls.
+    """
+
+    step: str
+    arguments: str = ""
+    is_reworded: bool = False
+
+
+@record
 class ProposedCall:
     """What voters are shown of a call. A yes covers these arguments, once.
 
@@ -22,10 +37,14 @@ class ProposedCall:
         digest: Identifies the tool and its arguments, in any run.
         code: Identifies the code of the tool.
         needs_person: Why only people are asked, whatever the policy; empty if the policy decides.
-        done_before: If it is off the record, the actions that its scope has run before, a line for each.
+        done_before: If it differs from what was done, the actions that its scope has run before, a line for each.
         is_private: Whether its node, or one above it, has `preview=False`.
         earlier_run: The latest earlier run in which an equal call has run; empty if none is known.
         injected: The plain data that a framework hands to the tool, such as `ctx.deps`, in the form of `arguments`.
+        earlier: The action of the same tool that it may repeat; None if there is none.
+        editable: The JSON schemas of the arguments that can be corrected, as a JSON object; empty if none can.
+        has_edited: Whether the tool has `edited=`, by which its caller learns of a correction.
+        tells_model: Whether a model has asked for it, and would be told of a correction in the result instead.
     """
 
     node: str
@@ -40,10 +59,14 @@ class ProposedCall:
     is_private: bool = False
     earlier_run: str = ""
     injected: str = ""
+    earlier: EarlierCall | None = None
+    editable: str = ""
+    has_edited: bool = False
+    tells_model: bool = False
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""
-        return replace(self, arguments="", injected="", done_before=())
+        return replace(self, arguments="", injected="", done_before=(), earlier=None, editable="")
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
@@ -60,3 +83,9 @@ def unread_call(proposal: str, voter: str) -> Refused:
     """Return the refusal of a yes by somebody who is not shown the arguments."""
     text = f"{voter} may not read the arguments of {proposal}, and so cannot approve it"
     return Refused(text, rule="unread-call", fix="leave it to a person")
+
+
+def takes_no_arguments(proposal: str) -> Refused:
+    """Return the refusal to correct a change like a call."""
+    text = f"{proposal} is no call of a tool, so it has no arguments to edit"
+    return Refused(text, rule="no-tool-call", fix="ask for changes, or propose your own")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import field
+from dataclasses import field, replace
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
@@ -18,17 +18,19 @@ from .signed import Proof
 class Choice(StrEnum):
     """The vote on a ballot. `request_changes` sends its reason back to the proposer.
 
-    It counts as a no, except that it leaves the proposal of a study open."""
+    It counts as a no, except that it leaves the proposal of a study open. "it was done" is for a call of a tool that
+    differs from an earlier one: it gets that one's result, and does not run."""
 
     APPROVE = "approve"
     REJECT = "reject"
     ABSTAIN = "abstain"
     REQUEST_CHANGES = "request_changes"
+    WAS_DONE = "it was done"
     ABSENT = "absent"  # set by the lab: the agent failed or was too slow; not a vote
     SEALED = "sealed"  # shown instead of the choice to voters who have not voted yet; never cast
 
 
-ChoiceLike = Literal["approve", "reject", "abstain", "request_changes"] | Choice | bool
+ChoiceLike = Literal["approve", "reject", "abstain", "request_changes", "it was done"] | Choice | bool
 """What a voter may give as a choice."""
 BY_DEFAULT = "default"  #: value of `Ballot.via` if it was cast at the deadline, for a seat with `otherwise`
 CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
@@ -51,6 +53,8 @@ class Ballot:
         most_cost: For an approval, the change's maximum cost. Both limits default to what the voter was shown, with
             some margin.
         in_bulk: Whether it was cast on many proposals at once. Such a yes earns agents no trust.
+        arguments: Those that a person has corrected in the call of a tool, as JSON text.
+        for_all: Whether "it was done" also holds for the other reworded calls of that tool.
 
     Example:
         >>> hx.Agent("critic", vote=lambda context: hx.Ballot("approve", "cheap"))
@@ -66,6 +70,8 @@ class Ballot:
     most_lost: float | None = None
     most_cost: float | None = None
     in_bulk: bool = field(default=False, repr=False)
+    arguments: str = field(default="", repr=False)
+    for_all: bool = field(default=False, repr=False)
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
@@ -81,12 +87,23 @@ class Ballot:
             most_lost: float | None = ...,
             most_cost: float | None = ...,
             in_bulk: bool = ...,
+            arguments: str = ...,
+            for_all: bool = ...,
         ) -> None: ...
 
     @property
     def present(self) -> bool:
         """Whether the voter has voted: not absent, and not cast by default at the deadline."""
         return self.choice != Choice.ABSENT and self.via != BY_DEFAULT
+
+    @property
+    def overrules(self) -> bool:
+        """Whether it is against the proposal as that was made: an objection, or a correction."""
+        return self.choice in OBJECTIONS or bool(self.arguments)
+
+    def without_text(self) -> Ballot:
+        """Return it for those who may not read the arguments of a call."""
+        return replace(self, reason="", arguments="", proof=None)
 
     @property
     def sealed(self) -> Ballot:
@@ -100,6 +117,8 @@ def choice_of(value: object) -> Choice:
         return Choice.APPROVE if value else Choice.REJECT
     if isinstance(word := plain_word(value), str) and word in CHOICES:
         return Choice(word)
+    if isinstance(word, str) and word == plain_word(Choice.WAS_DONE):
+        return Choice.WAS_DONE
     raise ValueError(f"a vote must be one of {', '.join(CHOICES)}, not {value!r}")
 
 

@@ -38,6 +38,9 @@ class RecordedStep:
         request: The id of the proposal or question that it waits for, or that has decided it.
         why_no_text: Why its arguments or its result are not shown; empty if they are.
         injected: The plain data that a framework has handed to a tool, such as `{"deps": "Ann"}`.
+        proposed_arguments: What its caller has asked for, if the action ran with other `arguments`; else None. An
+            approver has corrected it, or it got the result of an earlier call.
+        corrected_by: Who has corrected its arguments; empty if nobody has.
     """
 
     node: str
@@ -63,6 +66,8 @@ class RecordedStep:
     request: str = ""
     why_no_text: str = ""
     injected: dict[str, Any] = field(default_factory=dict)
+    proposed_arguments: dict[str, Any] | None = None
+    corrected_by: str = ""
 
     @property
     def caller(self) -> str:
@@ -84,6 +89,8 @@ class RecordedStep:
             parts.append("replayed")
         if not self.recorded:
             parts.append("not recorded")
+        if self.corrected_by:
+            parts.append(f"corrected by {self.corrected_by}")
         if self.approved_by:
             verb = "answered" if self.kind == "question" else "approved"
             parts.append(f"{verb} by {', '.join(self.approved_by)}")

@@ -20,6 +20,7 @@ _CHOICES = {
     "reject": "rejects",
     "request_changes": "asks for changes",
     "abstain": "abstains",
+    "it was done": "says that it was done",
     "absent": "did not answer",
 }
 

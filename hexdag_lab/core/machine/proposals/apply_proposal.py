@@ -68,6 +68,8 @@ def voters(proposal: Proposal) -> str:
 
 def voters_for(proposal: Proposal, outcome: ProposalState) -> str:
     """The voters who wanted a proposal to be APPLIED, or REJECTED; the rule that decided it if none did."""
+    if proposal.correction is not None:
+        return proposal.correction.by
     wanted = (Choice.APPROVE,) if outcome is ProposalState.APPLIED else (Choice.REJECT, Choice.REQUEST_CHANGES)
     names = [ballot.voter for ballot in proposal.ballots if ballot.present and ballot.choice in wanted]
     return ", ".join(names) or "the policy"

@@ -84,6 +84,8 @@ def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     ballots: tuple[Ballot, ...] = tuple(sorted((*others, e.ballot), key=lambda ballot: ballot.voter))
     answer = "" if e.ballot.choice is Choice.REQUEST_CHANGES else old.answer
     state = _with_proposal(state, e.proposal, ballots=ballots, answer=answer)
+    if e.ballot.for_all:
+        state = state._replace(tools=state.tools.with_answer_for_all(state.version, old))
     return _with_credit(state, e.proposal, e.at)
 
 
@@ -134,7 +136,9 @@ def judged(state: RunState, e: ev.ProposalJudged) -> RunState:
 def tool_policy_set(state: RunState, e: ev.ToolPolicySet) -> RunState:
     calls = (proposal for proposal in state.proposals.values() if proposal.call is not None)
     earlier = FrozenDict({call.id: state.tools.vote_on(call) for call in calls})
-    return state._replace(tools=state.tools._replace(vote=ToolVote(e.tool_policy), earlier_votes=earlier))
+    return state._replace(
+        tools=state.tools._replace(vote=ToolVote(e.tool_policy), earlier_votes=earlier, done_for_all=FrozenDict())
+    )
 
 
 def _with_proposal(run: RunState, id_: str, /, **changes: Any) -> RunState:

@@ -28,7 +28,7 @@ from ..step import Step
 from ..studies.opening import opened as opened_studies
 from ..studies.opening import terms_of
 from ..studies.requests import pass_on_review, proposals_of
-from . import signatures
+from . import call_ballots, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
@@ -308,17 +308,29 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     if proposal is None:
         return step.reply(_unknown(m.proposal))
     old = proposal.cast().get(m.by)
-    if old is not None and old.choice == m.choice and (m.choice, proposal.state) in _AS_VOTED:
+    if _is_as_voted(step.state, proposal, m):
         return step.reply(True)  # a button and then a cell say the same
     if not takes_ballot(step.state, proposal, m.by):
         return step.reply(_already_decided(proposal))
     if (refused := _invalid(step.state, m, step.at)) is not None:
         return step.reply(refused)
     said = (m.choice, m.reason, m.nodes, m.most_lost, m.most_cost)
-    if old is None or (old.choice, old.reason, old.nodes, old.most_lost, old.most_cost) != said:
+    if old is None or m.arguments or (old.choice, old.reason, old.nodes, old.most_lost, old.most_cost) != said:
         _count(step, m)
     step.reply(True)
     return None
+
+
+def _is_as_voted(state: RunState, proposal: Proposal, m: ms.CastBallot) -> bool:
+    """Whether a voter repeats what has already come about."""
+    if proposal.was_done:
+        ballot = state.proposals[proposal.other or proposal.id].cast().get(m.by)
+        return ballot is not None and ballot.choice is m.choice is Choice.WAS_DONE and ballot.for_all >= m.for_all
+    old = proposal.cast().get(m.by)
+    corrected = "" if proposal.correction is None else proposal.correction.arguments
+    if old is None or (old.choice, corrected) != (m.choice, m.arguments):
+        return False
+    return (m.choice, proposal.state) in _AS_VOTED
 
 
 def takes_ballot(state: RunState, proposal: Proposal, voter: str) -> bool:
@@ -330,6 +342,8 @@ def _already_decided(proposal: Proposal) -> AlreadyDecided:
     when = f"{proposal.state} by {deciders(proposal)}" if proposal.decided_by else proposal.state
     why, check = why_and_check(proposal)
     text = f"proposal {proposal.id} is {when}: {why}"
+    if proposal.correction is not None:
+        text = f"{text}, with corrected arguments"
     expired = proposal.state is ProposalState.EXPIRED
     fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
     if proposal.state is ProposalState.SUPERSEDED and proposal.other:
@@ -364,11 +378,13 @@ def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
     is_heard = may_join(proposal, state.seats[m.by]) or may_advise(state, proposal, m.by)
     outsider = None if is_heard else _not_in(proposal, m.by)
     refused = long_reason(m.reason) or outsider or _looked_at_another(proposal, m.seen)
-    return refused or signatures.refused(state, m, at)
+    return refused or signatures.refused(state, m, at) or call_ballots.why_invalid(state, proposal, m)
 
 
 def _count(step: Step, m: ms.CastBallot) -> None:
     ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost, m.in_bulk)
+    if m.arguments or m.for_all:
+        ballot = replace(ballot, arguments=m.arguments, for_all=m.for_all)
     proposal = step.state.proposals[m.proposal]
     if may_advise(step.state, proposal, m.by):
         record_advice(step, proposal, ballot)
@@ -376,6 +392,8 @@ def _count(step: Step, m: ms.CastBallot) -> None:
     if may_join(proposal, seat := step.state.seats[m.by]):
         step.emit(ev.VoterAdded, proposal=m.proposal, seat=seat)
     step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
+    if m.choice is Choice.WAS_DONE:
+        call_ballots.settle_as_done(step, m)
     settle(step, m.proposal, m.at)
     if m.choice is Choice.REQUEST_CHANGES and not step.state.proposals[m.proposal].terminal:
         pass_on_review(step, m.proposal)

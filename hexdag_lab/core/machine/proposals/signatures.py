@@ -9,7 +9,8 @@ A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields
 - `run`, `origin`: the run's id, and a hash of its start, because two labs can both have a `run-1`.
 - `proposal`, `digest`: the proposal's id, and a hash of what voters see: proposer, reason, change, code and lost work.
 - `agent`, `role`: the voter.
-- `choice`, `reason`, `via`: the vote; also `most_lost`, `most_cost` and `nodes`, if used.
+- `choice`, `reason`, `via`: the vote; also `most_lost`, `most_cost`, `nodes`, `in_bulk` and `for_all`, if used.
+- `arguments`: those that the voter has corrected in a call, as JSON text, if any.
 - `counter`: a number above all that this agent has signed in this run.
 - `expires`: Unix time. The lab's own signatures last an hour.
 
@@ -95,6 +96,8 @@ def claims(state: RunState, m: Signable) -> Claims:
     said |= {"most_lost": repr(m.most_lost)} if m.most_lost is not None else {}
     said |= {"most_cost": repr(m.most_cost)} if m.most_cost is not None else {}
     said |= {"in_bulk": "yes"} if m.in_bulk else {}
+    said |= {"arguments": m.arguments} if m.arguments else {}
+    said |= {"for_all": "yes"} if m.for_all else {}
     return {"type": BALLOT, **who, "proposal": m.proposal, "digest": digest, **said}
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...proposals.proposal import Proposal, ProposalState
-from ...votes.ballot import OBJECTIONS, Choice
+from ...votes.ballot import Choice
 from ...votes.credit import CONFIRMED, MAX_OVERRULED_CALLS, OVERRULED, ToolCredit, with_reviews
 from ...votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
 from ...votes.policies.people import OwnerDecides
@@ -68,12 +68,23 @@ class ToolLedger(NamedTuple):
         opened: How many there have been.
         accounts: Under `EarnedTrust`, by `Electorate.credit_key`. They begin with the credits of earlier runs.
         earlier_votes: By proposal, the rules of the calls that were opened before `vote` was set.
+        done_for_all: By `_answer_key`, the proposal on which a person has said "it was done" for all calls.
     """
 
     vote: ToolVote = ToolVote(OwnerDecides())
     opened: int = 0
     accounts: FrozenDict[CreditAccount] = FrozenDict()
     earlier_votes: FrozenDict[ToolVote] = FrozenDict()
+    done_for_all: FrozenDict[str] = FrozenDict()
+
+    def answer_for_all(self, version: int, node: str, tool: str) -> str:
+        """Return the proposal whose "it was done" covers a node's reworded calls of a tool; empty if none does."""
+        return self.done_for_all.get(_answer_key(version, node, tool), "")
+
+    def with_answer_for_all(self, version: int, proposal: Proposal) -> ToolLedger:
+        assert proposal.call is not None
+        key = _answer_key(version, proposal.call.node, proposal.call.name)
+        return self._replace(done_for_all=self.done_for_all.updated({key: proposal.id}))
 
     def vote_on(self, proposal: Proposal) -> ToolVote:
         """A call keeps the rules under which it was opened, so that no advice turns into a decision."""
@@ -134,6 +145,11 @@ def accounts_of(credits_by_key: FrozenDict[ToolCredit]) -> FrozenDict[CreditAcco
     return FrozenDict({key: CreditAccount(credit) for key, credit in credits_by_key.items()})
 
 
+def _answer_key(version: int, node: str, tool: str) -> str:
+    """The answer outlasts a crash, but not the next change: that may be meant to send other words."""
+    return f"{version} {node} {tool}"
+
+
 def _credit_key(proposal: Proposal) -> str:
     return "" if proposal.electorate is None else proposal.electorate.credit_key
 
@@ -147,7 +163,7 @@ def _review_of(proposal: Proposal) -> str | None:
     if not proposal.terminal:
         return None
     ballots = proposal.ballots_of_people
-    if any(ballot.choice in OBJECTIONS for ballot in ballots):
+    if any(ballot.overrules for ballot in ballots):
         review = OVERRULED
     elif any(ballot.choice is Choice.APPROVE and not ballot.in_bulk for ballot in ballots):
         review = CONFIRMED

@@ -113,7 +113,7 @@ def visible_to(state: RunState, proposal: Proposal, viewer: str | None) -> Propo
         return proposal
     if all(voter.id != viewer for voter in proposal.electorate.seats):
         call = replace(proposal.call.without_text(), item=None, scope="")
-        ballots = tuple(replace(ballot, reason="", proof=None) for ballot in proposal.ballots)
+        ballots = tuple(ballot.without_text() for ballot in proposal.ballots)
         return replace(proposal, call=call, ballots=ballots, judged=None)
     if viewer not in state.tools.awaited_reviewers(proposal):
         return proposal

@@ -1,4 +1,4 @@
-"""Puts a call of a tool to the vote. It may run once its proposal is APPLIED; any other end is a no."""
+"""Puts a call of a tool to the vote. It may run once its proposal is APPLIED, and after no other end."""
 
 from __future__ import annotations
 
@@ -48,6 +48,8 @@ def set_tool_policy(step: Step, m: ms.SetToolPolicy) -> None:
 
 def approvers(proposal: Proposal) -> tuple[str, ...]:
     """Return the voters who have said yes. Under `EarnedTrust`, agents only advise on what a person decides."""
+    if proposal.correction is not None:  # the others have approved other arguments
+        return (proposal.correction.by,)
     ballots = proposal.ballots
     if proposal.electorate is not None and proposal.electorate.credit_key:
         ballots = proposal.ballots_of_people or ballots

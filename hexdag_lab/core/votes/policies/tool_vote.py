@@ -48,6 +48,7 @@ class ToolVote(WrappingPolicy):
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         # Absent voters count as still to come, so only what they could not have changed is decided.
         cast = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.ABSENT}
+        cast = _recast(cast, Choice.WAS_DONE, Choice.REJECT)  # either way, the call is not to run
         absent = sorted(ballots.keys() - cast.keys())
         opinion = self._by_ballots(cast, absent, electorate, now)
         if opinion.verdict is not Verdict.PENDING:
