@@ -100,6 +100,17 @@ def test_one_answer_settles_it_through_a_restart_and_a_rerun(restartable, shop, 
     assert (result(run), len(shop.asked), len(run.questions)) == (first, sent, 1)
 
 
+@pytest.mark.parametrize(("reason", "asks"), [("order 7 has come in pieces", 1), ("order 8 has come in pieces", 0)])
+def test_a_repeat_in_other_words_is_a_repeat(lab, shop, reason, asks):
+    @hx.node
+    def work(url):
+        reasons = iter(["the mug of order 7 was broken", reason])
+        in_a_loop(lambda: charge(url, next(reasons)))
+
+    shop.statuses.append(504)
+    assert len(start(lab, work, url=shop.url).wait_for_inbox(PATIENCE)) == asks
+
+
 @pytest.mark.parametrize("status", [500, 503])
 def test_an_idempotent_action_keeps_its_key_in_a_loop(lab, shop, book, status):
     @hx.tool(idempotent=True)

@@ -140,7 +140,8 @@ class ScopePass(NamedTuple):
     def failed_try(self, intent: StepIntent) -> StepEntry | None:
         """Return the action of this pass that has raised, and that a loop or a model now tries again."""
         failed = (self.state.steps.entries[id_] for id_ in reversed(self.scope.progress.failed))
-        return next((entry for entry in failed if entry.is_retried_by(intent)), None)
+        by_model = bool(self.scope.progress.asked_tools)
+        return next((entry for entry in failed if entry.is_retried_by(intent, by_model=by_model)), None)
 
     def owns(self, entry: StepEntry) -> bool:
         return entry.pass_id == self.scope.pass_id

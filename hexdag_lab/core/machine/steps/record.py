@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any, Literal, NamedTuple
 
 from ...base.codec import record
@@ -9,6 +10,7 @@ from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
+from ...runs.action_diff import is_same_but_for_prose
 from ...runs.steps import StepIntent, StepOutcome
 from .replay_rules import RestartCounts
 
@@ -75,14 +77,20 @@ class StepEntry:
     def has_raised_in_doubt(self) -> bool:
         return self.outcome is not None and bool(self.outcome.doubt)
 
-    def is_retried_by(self, later: StepIntent) -> bool:
+    def is_retried_by(self, later: StepIntent, *, by_model: bool) -> bool:
         """Whether a later call of the same pass is another try of this one, which has raised."""
         own = self.intent
         if later.name != own.name or later.key == own.key:
             return False
         if later.subject != own.subject and (later.is_idempotent or not later.is_keyed):
             return False
-        return later.digest == own.digest or (bool(own.identity) and later.identity == own.identity)
+        if later.digest == own.digest or (own.identity and later.identity == own.identity):
+            return True
+        if not (self.has_raised_in_doubt and own.arguments and later.arguments):
+            return False
+        if later.is_idempotent and not by_model:  # under the old key, the other side would drop a second message
+            return False
+        return is_same_but_for_prose(json.loads(own.arguments), json.loads(later.arguments))
 
 
 @wide
