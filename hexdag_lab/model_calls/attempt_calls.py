@@ -151,7 +151,17 @@ class CallScope(Activity):
 
     def key_of(self, digest: str, number: int) -> str:
         """Identify a request, by its digest and its count among equal ones."""
-        return sha256(json.dumps([self.item_id, digest, number]).encode()).hexdigest()[:24]
+        return _request_key(self.item_id if self.place is None else self.place.scope, digest, number)
+
+    def old_key_of(self, digest: str, number: int) -> str:
+        """Return the `old_step` of a `CallIntent`; empty if it is no other key."""
+        if self.place is None or self.place.scope == self.item_id:
+            return ""
+        return _request_key(self.item_id, digest, number)
+
+
+def _request_key(scope: str, digest: str, number: int) -> str:
+    return sha256(json.dumps([scope, digest, number]).encode()).hexdigest()[:24]
 
 
 class AttemptTicket(Ticket, PaceableTicket):
@@ -429,7 +439,13 @@ class AttemptCalls:
         intent = intent_for(ticket.id, request, models)
         scope.has_priced_calls |= intent.amount is not None
         ticket.intent = replace(
-            intent, digest=digest, item=scope.item, item_failures=scope.failures, place=scope.place, step=key
+            intent,
+            digest=digest,
+            item=scope.item,
+            item_failures=scope.failures,
+            place=scope.place,
+            step=key,
+            old_step=scope.old_key_of(*ticket.place),
         )
         return ticket.intent
 

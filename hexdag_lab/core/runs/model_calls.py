@@ -163,6 +163,7 @@ class CallIntent:
         most_tokens: Those behind `amount`, in and out.
         least: If it sets no token limit, about what its prompt costs.
         place: The pass that makes it; None outside of one. `step` is its key there.
+        old_step: Its key under releases 0.6 and 0.7, which knew the item of a dict by its value.
     """
 
     id: str
@@ -181,6 +182,7 @@ class CallIntent:
     least: Fraction | None = None
     place: StepPlace | None = None
     step: str = ""
+    old_step: str = ""
 
 
 @record

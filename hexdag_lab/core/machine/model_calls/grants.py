@@ -266,6 +266,8 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
+    if intent.old_step and reservation.key not in state.ledger.answers:
+        reservation = _with_old_key(state, reservation, intent) or reservation
     if source.fence < 0 and (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
         return rewound.reservation_for(reservation)
     recorded = state.ledger.answers.get(reservation.key)
@@ -300,6 +302,16 @@ def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent)
     if steps.item_reruns and intent.place is not None and (own := steps.item_reruns.get(intent.place.root)):
         key = short_digest(key, own.sample)
     return replace(reservation, key=key, code=code, failures=(steps.stamp.failures[0], intent.item_failures))
+
+
+def _with_old_key(state: RunState, reservation: CallReservation, intent: CallIntent) -> CallReservation | None:
+    """Find an answer that an earlier release has filed under the item's value, unless it was for another key."""
+    digest = intent.old_step + intent.digest.removeprefix(intent.step)
+    old = _with_key(state, reservation, replace(intent, digest=digest))
+    answer = state.ledger.answers.get(old.key)
+    if answer is None or state.ledger.entries[answer.call].source.item != intent.item:
+        return None
+    return replace(old, step=intent.old_step)
 
 
 def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRoute, ...]:
