@@ -26,7 +26,7 @@ from ..core.machine.proposals.other_results import set_in_name_of, with_late_rer
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
-from ..core.proposals.corrections import changed_arguments, secret_in_correction
+from ..core.proposals.corrections import changed_arguments, secret_in_correction, typed_value
 from ..core.proposals.proposal import Proposal, ProposalState, Request
 from ..core.proposals.steer import Steer
 from ..core.proposals.tool_call import only_by_its_node, takes_no_arguments
@@ -387,6 +387,14 @@ class ProposalHandle(ProposalView):
             arguments=self._changed(about.get("arguments")),
             for_all=bool(about.get("for_all")),
         )
+
+    def typed_arguments(self, texts: Mapping[str, str]) -> dict[str, Any]:
+        """Return the `arguments=` of a vote from what a person has typed for each.
+
+        :meta private:"""
+        if (call := self._proposal.call) is None:
+            raise takes_no_arguments(self._id)
+        return {name: typed_value(call, name, text) for name, text in texts.items()}
 
     def _changed(self, arguments: Mapping[str, Any] | None) -> str:
         if arguments is None:

@@ -18,6 +18,7 @@ from ..base.codec import record
 from ..base.field_types import check_nested
 from ..base.safe_text import safe_line
 from ..base.wording import shortened
+from .correction import Correction
 from .question import Ask, Question
 from .value import Kept
 
@@ -78,6 +79,9 @@ class StepIntent:
         injected: The plain data that a framework has handed to the tool, in the form of `arguments`.
         injected_ids: Identify the fields of that data. `subject` identifies all that are not clocks or the like.
         settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
+        editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
+        may_take_note: Whether the tool's result can tell a model of a correction.
+        correction: What an approver has changed. The lab adds it; `key`, `digest` and `arguments` stay as proposed.
     """
 
     id: str
@@ -108,6 +112,10 @@ class StepIntent:
     injected_ids: tuple[str, ...] = ()
     subject: str = ""
     settings: str = ""
+    editable: str = ""
+    has_edited: bool = False
+    may_take_note: bool = False
+    correction: Correction | None = None
 
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""
@@ -192,6 +200,7 @@ class StepGrant(NamedTuple):
             "refuse": fail the scope. "stop": the attempt was replaced.
         call: The idempotency key of an action that is to run.
         why: The reason to refuse or to stop. For a replay, what the user should know about it.
+        correction: What an approver has changed in the action that runs or is replayed.
     """
 
     kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop"]
@@ -199,6 +208,7 @@ class StepGrant(NamedTuple):
     question: Question | None = None
     call: str = ""
     why: str = ""
+    correction: Correction | None = None
 
 
 class Wake(NamedTuple):

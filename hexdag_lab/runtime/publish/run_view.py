@@ -228,7 +228,22 @@ class ProposalView:
     def step(self) -> RecordedStep | None:
         """The call of a tool that it asks for: node, item, name, arguments. None unless its kind is "tool_call"."""
         call = self._proposal.call
-        return None if call is None else proposed_step(call)
+        if call is None:
+            return None
+        step, correction = proposed_step(call), self._proposal.correction
+        if correction is None:
+            return step
+        arguments = step.arguments | correction.values
+        return replace(step, arguments=arguments, proposed_arguments=step.arguments, corrected_by=correction.by)
+
+    @property
+    def earlier_step(self) -> RecordedStep | None:
+        """For a call that differs from what was done, the call whose result it gets by the vote "it was done"."""
+        call = self._proposal.call
+        if call is None or call.earlier is None:
+            return None
+        step = proposed_step(replace(call, arguments=call.earlier.arguments, injected=""))
+        return replace(step, id=call.earlier.step, state=self._state.steps.entries[call.earlier.step].state)
 
     @property
     def earlier_run(self) -> str:

@@ -117,13 +117,17 @@ class StepReader:
     def _tool(self, entry: StepEntry) -> RecordedStep:
         intent, outcome = entry.intent, entry.outcome
         why = self._why_no_text(entry.node, entry.version, is_private=intent.is_private)
-        why = why or ("" if intent.arguments else "its text was not stored")
+        why = why or ("" if entry.arguments else "its text was not stored")
         step = RecordedStep(
             node=entry.node,
             item=intent.place.item,
             kind="tool",
             name=intent.name,
-            arguments={} if why else json.loads(intent.arguments),
+            arguments={} if why else json.loads(entry.arguments),
+            proposed_arguments=None
+            if why or intent.arguments in ("", entry.arguments)
+            else json.loads(intent.arguments),
+            corrected_by="" if intent.correction is None else intent.correction.by,
             injected={} if why else json.loads(intent.injected or "{}"),
             replayed=entry.is_replay,
             seconds=0.0 if outcome is None or entry.is_replay else outcome.seconds,
@@ -174,7 +178,9 @@ class StepReader:
         renamed = list(_renamed_tools(later, {tool["name"] for tool in asked}))
         for index, tool in enumerate(asked):
             arguments = tool["arguments"] if isinstance(tool["arguments"], dict) else {"input": tool["arguments"]}
-            is_renamed = any(arguments.items() <= other.arguments.items() for other in renamed)
+            is_renamed = any(
+                arguments.items() <= (other.proposed_arguments or other.arguments).items() for other in renamed
+            )
             if (step.node, tool["name"]) in self._marked or is_renamed:
                 continue
             results = _results_of(call, later)

@@ -25,7 +25,7 @@ from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ...core.machine.state import RunState
 from ...core.votes.ballot import choice_of
 from ...lab import Lab
-from ...lab.proposal import ProposalHandle, Voted
+from ...lab.proposal import BallotOptions, ProposalHandle, Voted
 from ..model.decision import decision, expired
 from ..model.questions import question_card
 from ..model.tool_calls import shown_to, step_data
@@ -130,7 +130,7 @@ class _Vote(_JsonHandler):
     async def post(self) -> None:
         """Vote on a proposal as the agent of the token. With `"renew": true`, renew an expired one and vote on it.
 
-        takes   `proposal`, `choice`, `reason`, `seen`, `renew`, `in_bulk`
+        takes   `proposal`, `choice`, `reason`, `seen`, `renew`, `in_bulk`, `arguments`, `edits`, `for_all`
         gives   `state`, `tally`"""
         try:
             asked = json.loads(self.body)
@@ -140,8 +140,9 @@ class _Vote(_JsonHandler):
                 raise TypeError("all values must be strings")
             if not isinstance(renew := asked.get("renew", False), bool):
                 raise TypeError("renew must be true or false")
-            if not isinstance(in_bulk := asked.get("in_bulk", False), bool):
-                raise TypeError("in_bulk must be true or false")
+            options, edits = _options_for_call(asked)
+            if renew and (edits or options["arguments"] or options["for_all"]):
+                raise TypeError("a call cannot be renewed")
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             fix = '{"proposal": "run-1/p1", "choice": "approve", "reason": "…", "seen": "…"}'
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
@@ -149,16 +150,21 @@ class _Vote(_JsonHandler):
             if renew:
                 self.tell(**await asyncio.to_thread(self._renew, **words))
             else:
-                self.tell(**await asyncio.to_thread(self._cast, in_bulk=in_bulk, **words))
+                self.tell(**await asyncio.to_thread(self._cast, options=options, edits=edits, **words))
         except StoreUnavailable as error:
             self.refuse(503, str(error), "vote again once the store answers")
         except (HexdagError, ValueError) as error:
             self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
 
-    def _cast(self, proposal: str, choice: str, reason: str, seen: str, *, in_bulk: bool) -> dict[str, Any]:
+    def _cast(
+        self, proposal: str, choice: str, reason: str, seen: str, *, options: BallotOptions, edits: dict[str, str]
+    ) -> dict[str, Any]:
         said = choice_of(choice)
         check_readable(self.lab, proposal, self.agent, said)
-        notice = self.lab.vote(proposal, self.agent, said, reason, VIA, seen=seen, in_bulk=in_bulk)
+        options["seen"] = seen
+        if edits:
+            options["arguments"] = self.lab.proposal(proposal).typed_arguments(edits)
+        notice = self.lab.vote(proposal, self.agent, said, reason, VIA, **options)
         after = self.lab.proposal(proposal)
         answer = {"state": str(after.state), "tally": str(after.tally)}
         return {**answer, "answer": str(notice)} if notice else answer
@@ -169,6 +175,22 @@ class _Vote(_JsonHandler):
         if isinstance(new, Voted):
             return {"state": str(old.state), "tally": str(old.tally), "answer": str(new)}
         return {"state": str(new.state), "tally": str(new.tally)}
+
+
+def _options_for_call(asked: dict[str, Any]) -> tuple[BallotOptions, dict[str, str]]:
+    """Return the options of a ballot on a call, and its `edits`: new arguments as a person has typed them."""
+    for flag in ("in_bulk", "for_all"):
+        if not isinstance(asked.get(flag, False), bool):
+            raise TypeError(f"{flag} must be true or false")
+    arguments, edits = asked.get("arguments"), asked.get("edits", {})
+    if not isinstance(arguments, dict | None):
+        raise TypeError("arguments must be an object")
+    if not isinstance(edits, dict) or not all(isinstance(text, str) for text in edits.values()):
+        raise TypeError("edits must be an object of strings")
+    if arguments and edits:
+        raise TypeError("send either arguments or edits")
+    in_bulk, for_all = asked.get("in_bulk", False), asked.get("for_all", False)
+    return BallotOptions(in_bulk=in_bulk, for_all=for_all, arguments=arguments), edits
 
 
 class _Answer(_JsonHandler):

@@ -40,6 +40,7 @@ class ToolOptions(NamedTuple):
     rejected: Callable[[str], Any] | None = None
     key: Callable[..., Any] | None = None
     dry_run: Callable[..., Any] | None = None
+    edited: Callable[[Any, dict[str, Any]], Any] | None = None
 
 
 class CallIdentity(NamedTuple):
@@ -114,6 +115,7 @@ class BoundCall:
         bound.apply_defaults()
         self._bound = bound
         self._parameters = signature.parameters
+        self.return_annotation = signature.return_annotation
         self._values = dict(bound.arguments)
         if (owner := owner_of(function)) is not None:
             self._values = {SELF: owner, **self._values}
@@ -143,6 +145,30 @@ class BoundCall:
         """Return the arguments that are not injected."""
         injected = {each.name for each in self.injections()}
         return {name: value for name, value in self._flat().items() if name not in injected}
+
+    def _mcp_parameter(self) -> str:
+        """Return the parameter that has the arguments of an MCP server's tool; empty for any other call."""
+        if self.name != _MCP_METHOD or not self.injections():
+            return ""
+        own = self.own_arguments()
+        is_unpacked = self._as_mcp_call(own)[1] is not own
+        return next(name for name in _MCP_ARGUMENTS if name in own) if is_unpacked else ""
+
+    def shown_arguments(self) -> dict[str, Any]:
+        """Return the arguments by the names under which voters see them."""
+        holder = self._mcp_parameter()
+        return dict(self._flat()[holder] or {}) if holder else self.own_arguments()
+
+    def parameter_of(self, shown: str) -> inspect.Parameter | None:
+        if self._mcp_parameter():
+            return None
+        keywords = (each for each in self._parameters.values() if each.kind is each.VAR_KEYWORD)
+        return self._parameters.get(shown) or next(keywords, None)
+
+    def corrected(self, values: dict[str, Any]) -> BoundCall:
+        """Return this call with an approver's values for some of its `shown_arguments`."""
+        holder = self._mcp_parameter()
+        return self.with_values({holder: self.shown_arguments() | values} if holder else values)
 
     def with_values(self, values: Mapping[str, Any]) -> BoundCall:
         """Return this call with other values for some of its arguments."""

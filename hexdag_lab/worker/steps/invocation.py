@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
+from ...core.runs.correction import Correction
 from ...core.runs.steps import StepGrant, StepKind, StepOutcome, call_text, step_key
 from ...model_calls.attempt_calls import CallScope
 from ...model_calls.exchange import wait, wait_async
@@ -27,9 +28,10 @@ from ...model_calls.waits import ToolEnded
 from ...pickling.pickler import made_of
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall, Rejected
+from .corrections import corrected_result, editable_schemas, may_take_note
 from .failed_actions import with_doubt
 from .injected import answer_present_call, read_injected
-from .outcomes import ToolEnding, ending_of, outcome_of
+from .outcomes import ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
 from .sent_requests import watch_requests
 from .snapshot import ArgumentSnapshot
@@ -113,9 +115,9 @@ class Invocation:
             grant = await self._grant_for(ticket)
             if grant.kind == "run":
                 runs += 1
-                ending, outcome = await self._run_once(calls, ticket, grant.call)
+                ending, outcome = await self._run_once(calls, ticket, grant)
                 if outcome.state != "unknown":
-                    return ending
+                    return self._for_caller(ending, grant.correction)
                 if self._call.options.idempotent and runs == MAX_RUNS:
                     ending.result()
                 continue
@@ -130,12 +132,33 @@ class Invocation:
                 self._attempt.warn_once(grant.why)
             if recorded is not None:
                 answer_present_call(recorded.value, self._injections)
-                return recorded
+                return self._for_caller(recorded, grant.correction)
             is_unreadable = True
+
+    def _for_caller(self, ending: ToolEnding, correction: Correction | None) -> ToolEnding:
+        """The record has the tool's own result, so that a mistake in `edited=` can be fixed afterwards."""
+        if correction is None or ending.error is not None:
+            return ending
+        try:
+            return ToolEnding(corrected_result(self._call, correction, ending.value, self._attempt.warn_once))
+        except Exception as error:  # the caller must not take it for the tool's own, and try again
+            text = f"{self._name} has run, but its edited= has raised {error_line(error)}"
+            self._scope.fail(SchemaError(f"{text}; fix it and reload the node, which does not repeat the action"))
+
+    def _for_voters(self) -> dict[str, Any]:
+        """Return the fields of an intent that say how it can be corrected."""
+        return {
+            "editable": editable_schemas(self._call, self._arguments),
+            "has_edited": self._call.options.edited is not None,
+            "may_take_note": may_take_note(self._call),
+        }
 
     def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
         is_shown = needs_vote or calls.attempt.settings.models.text
+        # In a further pass, any action may differ from what was done, and need a vote.
+        is_further_pass = self._attempt.task.steps is not None or (calls.place is not None and calls.place.failures > 0)
+        is_for_voters = needs_vote or (self._is_action and is_further_pass)
         return self._scope.announce(
             kind=self._kind(),
             name=self._name,
@@ -155,6 +178,7 @@ class Invocation:
             injected=self._injected.text if is_shown else "",
             injected_ids=self._injected.ids,
             settings=self._settings() if needs_vote else "",
+            **(self._for_voters() if is_for_voters else {}),
         )
 
     def _kind(self) -> StepKind:
@@ -232,12 +256,14 @@ class Invocation:
             inside.requests = []
         return inside
 
-    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> tuple[ToolEnding, StepOutcome]:
+    async def _run_once(self, calls: CallScope, ticket: StepTicket, grant: StepGrant) -> tuple[ToolEnding, StepOutcome]:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
-        inside = self._enter(calls, ticket, call)
+        inside = self._enter(calls, ticket, grant.call)
         has_run = False
         try:
             shown = self._as_shown(has_vote=ticket.intent.needs_vote)
+            if grant.correction is not None:
+                shown = shown.corrected(grant.correction.values)
             with self._attempt.uninterrupted() if self._is_action else nullcontext():
                 began = time.perf_counter()
                 has_run = True
@@ -304,7 +330,7 @@ class Invocation:
         if recorded is None:
             return await self._dry_run()
         answer_present_call(recorded.value, self._injections)
-        return recorded
+        return self._for_caller(recorded, intent.correction)
 
     async def _dry_run(self) -> ToolEnding:
         if self._call.options.dry_run is None:

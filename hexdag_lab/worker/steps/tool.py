@@ -33,6 +33,7 @@ class _Options(TypedDict, total=False):
     rejected: Callable[[str], Any] | None
     key: Callable[..., Any] | None
     dry_run: Callable[..., Any] | None
+    edited: Callable[[Any, dict[str, Any]], Any] | None
 
 
 @overload
@@ -49,6 +50,7 @@ def tool(
     rejected: Callable[[str], Any] | None = None,
     key: Callable[..., Any] | None = None,
     dry_run: Callable[..., Any] | None = None,
+    edited: Callable[[Any, dict[str, Any]], Any] | None = None,
 ) -> Callable[..., Any]:
     """Mark a function as a tool. In a run, each of its calls is recorded, and acts once.
 
@@ -86,6 +88,8 @@ def tool(
         key: A function of any of the tool's parameters, whose result identifies a call in place of all arguments.
         dry_run: A function that stands in for the tool in dry runs, trials and studies. It takes any of the tool's
             parameters. Without one, an action of a dry run returns "Done.", or None if it is declared with `-> None`.
+        edited: Makes the result of a call that an approver has corrected, from the tool's own result and a dict of all
+            arguments as they ran. Without it, only a call that a model has asked for can be corrected.
 
     Raises:
         SchemaError: If the function cannot be a tool, or the options do not suit it.
@@ -94,7 +98,7 @@ def tool(
         >>> @hx.tool(approve=lambda amount: amount > 50)
         ... def refund(order: str, amount: float) -> str: ...
     """
-    options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run)
+    options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run, edited)
 
     def mark(function: Callable[..., Any]) -> Callable[..., Any]:
         marked = _wrap(function, options)
@@ -222,6 +226,18 @@ def _check_options(name: str, function: Callable[..., Any], options: ToolOptions
     for option, callback in (("read_only", options.read_only), ("approve", options.approve), ("key", options.key)):
         if callable(callback):
             _check_callback(f"{name}: {option}=", callback, without_partial(function))
+    if options.edited is not None:
+        _check_edited(name, options.edited)
+
+
+def _check_edited(name: str, edited: Callable[..., Any]) -> None:
+    """Otherwise the mistake would show only after the action has run."""
+    if is_async(edited):
+        raise SchemaError(f"{name}: edited= cannot be async; use a plain function")
+    try:
+        inspect.signature(edited).bind("result", "arguments")
+    except (TypeError, ValueError):
+        raise SchemaError(f"{name}: edited= must take two values; write edited=lambda result, arguments: …") from None
 
 
 def _check_callback(what: str, callback: Callable[..., Any], function: Callable[..., Any]) -> None:

@@ -89,7 +89,7 @@ def text_for(state: RunState, question: Question, viewer: str) -> str:
     entry = state.steps.entries.get(question.ask.step)
     if entry is None or _barred(state, question, viewer) is not None:
         return question.ask.text
-    whole = call_text(entry.intent.name, entry.intent.arguments, MAX_ARGUMENTS)
+    whole = call_text(entry.intent.name, entry.arguments, MAX_ARGUMENTS)
     return question.ask.text.replace(call_text(entry.intent.name, ""), whole, 1)
 
 

@@ -36,7 +36,7 @@ class AnnouncedStep:
 
     def record(self, state: StepState, **fields: Any) -> StepGrant:
         """Journal what the step does, and return the grant for that."""
-        intent = replace(self.intent, gone_items=(), is_quiet=False)
+        intent = replace(self.intent, gone_items=(), is_quiet=False, editable="", has_edited=False, may_take_note=False)
         version = self.step.state.version
         self.step.emit(
             ev.StepReached, node=self.node, version=version, step=intent, state=state, worker=self.worker, **fields
@@ -73,12 +73,12 @@ def grant_for(state: RunState, entry: StepEntry) -> StepGrant:
     if entry.state == "waiting":
         return PARK
     if entry.state == "running":
-        return StepGrant("run", call=entry.call)
+        return StepGrant("run", call=entry.call, correction=entry.intent.correction)
     if entry.state in ("dropped", "unknown"):
         return StepGrant("refuse", why="the lab has given this step up")
     if entry.intent.kind == "question":
         return StepGrant("replay", question=state.questions[entry.request])
-    return StepGrant("replay", entry.outcome)
+    return StepGrant("replay", entry.outcome, correction=entry.intent.correction)
 
 
 def is_decided(state: RunState, request: str) -> bool:

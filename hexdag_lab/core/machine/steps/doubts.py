@@ -34,6 +34,8 @@ def doubt_about(current: ScopePass, recorded: StepEntry, intent: StepIntent) -> 
         change = "other actions have followed in its place"
     elif recorded.stamp.cleanups != current.scope.stamp.cleanups:
         change = "a clean-up has run since"
+    elif current.taken_by(recorded) not in ("", recorded.key):
+        change, covers_all = "only once, and a call in other words has just got its result", False
     elif current.has_skipped(recorded):
         change, covers_all = "the code has not repeated the steps that led to it", False
     else:

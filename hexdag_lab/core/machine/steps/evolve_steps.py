@@ -12,6 +12,7 @@ from ..execution.readiness import recounted, with_downs
 from ..state import RunState
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
+from .reworded import may_repeat
 from .unmarked_tools import after_announcement, note_marked
 
 
@@ -22,8 +23,9 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     taken_over = current.request(entry.key)
     if taken_over is not None and taken_over.id != entry.id and taken_over.state == "waiting":
         steps = steps.with_entry(replace(taken_over, state="dropped"))
-    for id_ in e.supersedes:
-        steps = steps.with_entry(replace(steps.entries[id_], is_superseded=True))
+    superseded = _in_all_wordings(current, e.supersedes)
+    for each in superseded:
+        steps = steps.with_entry(replace(each, is_superseded=True))
     if e.state == "raised" and e.replays and e.request:
         steps = _declared_failed(steps, steps.entries[e.replays])
 
@@ -31,6 +33,8 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     scope = _with_step(scope, entry, is_new=entry.id not in state.steps.entries)
     if e.supersedes:
         scope = scope._replace(expected=())
+    if entry.request and (superseded or entry.is_taken_as_done or scope.passed_over):
+        scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
     if e.step.kind not in ("question", "refused"):
         scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
         steps = note_marked(steps, e.node, e.step.name)
@@ -40,6 +44,26 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     if entry.request:
         steps = steps.with_node(e.node, has_asked=True)
     return state._replace(steps=note_actor(steps, entry))
+
+
+def _in_all_wordings(current: ScopePass, ids: Iterable[str]) -> list[StepEntry]:
+    entries = {id_: current.state.steps.entries[id_] for id_ in ids}
+    if keys := {entry.action_key for entry in entries.values()}:
+        entries |= {entry.id: entry for entry in current.actions() if entry.action_key in keys}
+    return list(entries.values())
+
+
+def _passed_over(current: ScopePass, entry: StepEntry, superseded: list[StepEntry]) -> tuple[str, ...]:
+    keys = dict.fromkeys((*current.scope.passed_over, *(each.key for each in superseded)))
+    if entry.is_taken_as_done:
+        keys[entry.key] = None
+    proposal = current.state.proposals.get(entry.request)
+    if entry.state == "running" and proposal and proposal.call and proposal.call.earlier:
+        earlier = current.state.steps.entries[proposal.call.earlier.step]
+        if may_repeat(entry.intent, earlier):  # otherwise its rewording may still come
+            for replaced in _in_all_wordings(current, [earlier.id]):
+                keys.pop(replaced.key, None)
+    return tuple(keys)
 
 
 def _declared_failed(steps: StepRecord, doubted: StepEntry) -> StepRecord:
@@ -67,7 +91,8 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
     before, asked_by = scope.progress.recent, scope.progress.asked_by
     if e.step.kind == "read_only":
         before = ()
-    elif (waiting := entries.get(e.step.id)) is not None:  # what has ended during its wait has not led to it
+    elif (waiting := entries.get(e.step.renews or e.step.id)) is not None:
+        # What has ended during its wait has not led to it.
         before, asked_by = waiting.before, waiting.asked_by
     elif (reached := current.request(key) or current.tool(key)) is not None and current.owns(reached):
         others = (mark for mark in before if mark[0] != key)  # its code could not use the first outcome
@@ -96,6 +121,12 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
         return entry
     old = entries[e.replays]
     outcome = e.outcome or old.outcome
+    ran = old.ran_as or old.intent
+    if ran.correction is not None:
+        entry = replace(entry, intent=replace(e.step, correction=ran.correction))
+    is_voted = e.state == "done" and e.request in current.state.proposals
+    if old.may_have_acted and (is_voted or old.ran_as or ran.digest != e.step.digest):
+        entry = replace(entry, ran_as=ran)
     return replace(entry, origin=old.origin, outcome=outcome, call=old.call, approved_by=old.approved_by)
 
 
@@ -111,6 +142,8 @@ def _with_step(scope: ScopeRecord, entry: StepEntry, *, is_new: bool) -> ScopeRe
         progress = progress._replace(steps=(*progress.steps, entry.id))
     if entry.state != "waiting":
         progress = progress._replace(seen=progress.seen.set(entry.key, entry.origin))
+    if entry.action_key != entry.key:
+        progress = progress._replace(reworded=progress.reworded.set(entry.action_key, entry.key))
     if entry.state == "rejected":
         rejected = progress.rejected.updated({entry.intent.whole_digest: entry.id})
         progress = progress._replace(rejected=rejected, rejected_in_a_row=progress.rejected_in_a_row + 1)

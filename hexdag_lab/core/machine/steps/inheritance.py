@@ -36,7 +36,7 @@ def _inherited(state: RunState, entry: StepEntry, seq: int) -> StepEntry:
         entry,
         state=outcome.state,
         outcome=outcome,
-        origin=entry.id,
+        origin=entry.id if entry.action_key == entry.key else entry.origin,  # two wordings are one action
         request="",
         stamp=RestartCounts(cleanups=cleanups),
         pass_id=(0, 0, 0),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
@@ -189,7 +189,8 @@ class ScopePass(NamedTuple):
         models = self.state.ledger.models
         if not (models.replay and models.text):  # fresh answers lead to other requests
             causes = causes[:1]
-        return any(key not in self.scope.progress.seen for key, _ in causes)
+        unseen = (key for key, _ in causes if key not in self.scope.progress.seen)
+        return any(not self.taken_by(self.tool(key)) for key in unseen)
 
     def _causes(self, entry: StepEntry) -> list[Mark]:
         if not self.is_side_by_side(entry):
@@ -202,10 +203,22 @@ class ScopePass(NamedTuple):
         return entry is not None and bool(asked_by) and entry.asked_by == asked_by
 
     def left_out(self) -> list[StepEntry]:
-        """Return the earlier actions that this pass has not reached. With any, a new action is off the record."""
+        """Return the earlier actions that this pass has not reached. With any, a new one needs a person."""
         missing = (key for key in self.scope.expected if not self._has_reached(key))
-        entries = filter(None, map(self.action, missing))
+        entries = self.unreached(filter(None, map(self.action, missing)))
         return [entry for entry in entries if not self.is_side_by_side(entry)]
+
+    def unreached(self, actions: Iterable[StepEntry]) -> list[StepEntry]:
+        """Return those that this pass has reached in none of their wordings, each in its last one."""
+        latest = {entry.action_key: entry for entry in actions}
+        return [entry for entry in latest.values() if not self.taken_by(entry) and not self._has_reached(entry.key)]
+
+    def taken_by(self, action: StepEntry | None) -> str:
+        """Return the key of the call that has got an action's result in this pass; empty if none has."""
+        if action is None:
+            return ""
+        progress, key = self.scope.progress, action.action_key
+        return key if key in progress.seen else progress.reworded.get(key, "")
 
     def _has_reached(self, key: str) -> bool:
         if key in self.scope.progress.seen:

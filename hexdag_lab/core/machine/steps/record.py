@@ -39,6 +39,7 @@ class StepEntry:
         previous: The id of the step that had its key in the record before.
         is_superseded: Whether people have let its scope go on without it.
         at: When its state was decided, in unix seconds.
+        ran_as: For the replay of an action that had other arguments, the call that really ran.
     """
 
     node: str
@@ -60,6 +61,7 @@ class StepEntry:
     version: int = 0
     seq: int = 0
     at: float = 0.0
+    ran_as: StepIntent | None = None
 
     @property
     def id(self) -> str:
@@ -68,6 +70,26 @@ class StepEntry:
     @property
     def is_replay(self) -> bool:
         return self.origin != self.id
+
+    @property
+    def arguments(self) -> str:
+        """Those with which it really runs or ran, in the form of `StepIntent.arguments`."""
+        ran = self.ran_as or self.intent
+        return ran.arguments if ran.correction is None else ran.correction.applied_to(ran.arguments)
+
+    @property
+    def action_key(self) -> str:
+        """The key under which it ran. All wordings of an action have the same."""
+        return self.key if self.ran_as is None else self.ran_as.key
+
+    @property
+    def is_taken_as_done(self) -> bool:
+        """Whether people have given it the result of another call in this pass."""
+        return self.action_key != self.key and bool(self.request)
+
+    @property
+    def has_result(self) -> bool:
+        return self.state == "done" and self.outcome is not None and self.outcome.value is not None
 
     @property
     def may_have_acted(self) -> bool:
@@ -105,6 +127,7 @@ class PassProgress(NamedTuple):
         rejected_in_a_row: How many calls were rejected since its last approved one.
         asked_tools: Those that the latest answer of a model has asked for.
         failed: The ids of its actions that have raised, and that it has not tried again.
+        reworded: By the key of an action, the key of the call in other words that has got its result.
     """
 
     steps: tuple[str, ...] = ()
@@ -115,6 +138,7 @@ class PassProgress(NamedTuple):
     rejected_in_a_row: int = 0
     asked_tools: tuple[str, ...] = ()
     failed: tuple[str, ...] = ()
+    reworded: Overlay[str] = Overlay({})
 
 
 @wide
@@ -130,6 +154,7 @@ class ScopeRecord(NamedTuple):
         saved: The progress at the node's checkpoint. `is_resumed` is whether the pass continues from there.
         diverged_in: The latest pass that has gone on without repeating a step. No older yes stands.
         expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
+        passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
     """
 
     item: Any = None
@@ -145,6 +170,7 @@ class ScopeRecord(NamedTuple):
     is_resumed: bool = False
     diverged_in: PassId = (0, 0, 0)
     expected_calls: tuple[str, ...] = ()
+    passed_over: tuple[str, ...] = ()
 
 
 @wide

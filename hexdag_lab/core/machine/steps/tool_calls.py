@@ -10,10 +10,10 @@ from dataclasses import replace
 from hashlib import sha256
 
 from ...proposals.proposal import ProposalState
-from ...proposals.tool_call import ProposedCall
+from ...proposals.tool_call import EarlierCall, ProposedCall
 from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from ...runs.result_metrics import is_hidden
-from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome
+from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, call_text
 from ...runs.value import Kept
 from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
 from ..state import RunState
@@ -23,6 +23,7 @@ from .equal_calls import match_by_injected
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
+from .reworded import match_earlier
 
 FINISH_SECONDS = 60.0  #: that a pass waits for an action of the one before
 MAX_REJECTIONS = 3  #: in a row, after which only people are asked
@@ -37,7 +38,7 @@ def decide_in_trial(state: RunState, node: str, intent: StepIntent) -> StepGrant
         is_undone = recorded.is_superseded or recorded.stamp.cleanups != steps.of_node(node).stamp.cleanups
         is_unchanged = (recorded.intent.code, recorded.intent.inputs) == (intent.code, intent.inputs)
         if not is_undone and (recorded.may_have_acted or is_unchanged):
-            return StepGrant("replay", recorded.outcome)
+            return StepGrant("replay", recorded.outcome, correction=recorded.intent.correction)
     return StepGrant("dry_run" if intent.kind == "action" else "run")
 
 
@@ -159,7 +160,10 @@ class AnnouncedCall(AnnouncedStep):
         doubt = doubt_about(self.current, recorded, self.intent)
         if doubt is None:
             return self._replay(recorded)
-        is_same_call = not doubt.may_be_another and recorded.intent.digest == self.intent.digest
+        is_same_call = not doubt.may_be_another and (recorded.ran_as or recorded.intent).digest == self.intent.digest
+        if is_same_call or not (doubt.may_be_another or self.intent.needs_vote):
+            # People are asked about the call as it ran, and a retry repeats that.
+            self.intent = replace(self.intent, correction=recorded.intent.correction)
         is_approved = not self.intent.needs_vote or (is_same_call and self._has_code_of(recorded))
         is_retry = is_same_call or (recorded.has_raised_in_doubt and not doubt.may_be_another)
         if is_retry and self.intent.is_idempotent:
@@ -226,16 +230,25 @@ class AnnouncedCall(AnnouncedStep):
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
         left_out = self._left_out()
-        if left_out or self.intent.needs_vote:
-            return self._put_to_vote(left_out)
+        earlier = match_earlier(self.current, self.intent, left_out)
+        if left_out or earlier or self.intent.needs_vote or self._retries_corrected():
+            return self._put_to_vote(left_out, earlier)
         return self._run(self._call_key())
+
+    def _retries_corrected(self) -> bool:
+        """The values that a person has replaced must not run after all, just because the new ones have failed."""
+        old = self._last_try()
+        return old is not None and old.state in ("raised", "unknown") and old.intent.correction is not None
+
+    def _last_try(self) -> StepEntry | None:
+        return self.current.failed_try(self.intent) or self.current.tool(self.intent.key)
 
     def _left_out(self) -> list[StepEntry]:
         return [entry for entry in self.current.left_out() if entry.key != self.intent.key]
 
     def _call_key(self) -> str:
         """The retry of a call that has raised is the same call, so it keeps its idempotency key."""
-        old = self.current.failed_try(self.intent) or self.current.tool(self.intent.key)
+        old = self._last_try()
         if old is None or old.state not in ("raised", "unknown"):
             return self.intent.id
         if old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
@@ -243,6 +256,9 @@ class AnnouncedCall(AnnouncedStep):
         # For another case it is another call. But the steps inside it are on record under the old key.
         has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes
         if not (self.intent.has_inputs_of(old.intent) or has_steps):
+            return self.intent.id
+        # An API refuses a known key with other values. If the last try may have acted, it is right to.
+        if _corrected(old.intent) != _corrected(self.intent) and not (old.may_have_acted or has_steps):
             return self.intent.id
         return old.call or self.intent.id
 
@@ -252,10 +268,11 @@ class AnnouncedCall(AnnouncedStep):
         self._drop_old_request()
         return self.record("running", call=call, **fields)
 
-    def _put_to_vote(self, left_out: list[StepEntry]) -> StepGrant:
-        intent = self.intent
+    def _put_to_vote(self, left_out: list[StepEntry], earlier: EarlierCall | None = None) -> StepGrant:
+        intent = self.intent = replace(self.intent, correction=None)
+        differs = bool(left_out or earlier)
         was_asked = self.current.request(intent.key) is not None
-        if (held := self.hold_back(is_in_doubt=bool(left_out) or was_asked)) is not None:
+        if (held := self.hold_back(is_in_doubt=differs or was_asked)) is not None:
             return held
         if not intent.arguments:  # without `text`, they are sent only when people have to read them
             return AGAIN
@@ -263,7 +280,10 @@ class AnnouncedCall(AnnouncedStep):
             text = f"{intent.name} needs a vote, but its arguments are too long to be read"
             return StepGrant("refuse", why=f"{text} (over {MAX_ARGUMENTS:,} characters); pass a path or an id instead")
         self._drop_old_request()
-        done_before = self.current.actions()[-MAX_DONE_BEFORE:] if left_out else []
+        answer = self.step.state.tools.answer_for_all(self.step.state.version, self.node, intent.name)
+        if answer and earlier is not None and earlier.is_reworded:
+            return self._take_earlier(earlier, answer)
+        is_of_model = intent.name in self.current.scope.progress.asked_tools
         call = ProposedCall(
             self.node,
             intent.place.item,
@@ -272,18 +292,30 @@ class AnnouncedCall(AnnouncedStep):
             intent.arguments,
             intent.digest,
             intent.code,
-            needs_person=self._why_person(left_out),
-            done_before=tuple(str(entry.intent) for entry in done_before),
+            needs_person=self._why_person(left_out, earlier),
+            done_before=self._done_before() if differs else (),
             is_private=intent.is_private or _has_private_input(self.step.state, self.node),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
             injected=intent.injected,
+            earlier=earlier,
+            editable=intent.editable,
+            has_edited=intent.has_edited,
+            tells_model=is_of_model and intent.may_take_note and not intent.has_edited,
         )
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
 
-    def _why_person(self, left_out: list[StepEntry]) -> str:
+    def _done_before(self) -> tuple[str, ...]:
+        actions = list({entry.action_key: entry for entry in self.current.actions()}.values())
+        return tuple(call_text(entry.intent.name, entry.arguments) for entry in actions[-MAX_DONE_BEFORE:])
+
+    def _why_person(self, left_out: list[StepEntry], earlier: EarlierCall | None) -> str:
+        if earlier is not None:
+            return "it differs from what was done"
         if left_out:
-            return f"it is off the record: {left_out[0].intent.name} was done before, and has not been repeated"
+            return f"it differs from what was done: {left_out[0].intent.name} ran before, and has not been repeated"
+        if self._retries_corrected():
+            return "its last try was corrected, and these are the uncorrected arguments"
         if self.current.scope.progress.rejected_in_a_row >= MAX_REJECTIONS:
             return f"the last {MAX_REJECTIONS} calls were rejected"
         return ""
@@ -294,13 +326,29 @@ class AnnouncedCall(AnnouncedStep):
             return self.record("rejected", request=proposal.id, replays=asked.id)
         if not proposal.terminal:
             return self.wait_for(proposal.id)
+        assert proposal.call is not None
+        if proposal.was_done and proposal.call.earlier is not None:
+            return self._take_earlier(proposal.call.earlier, proposal.id)
         if proposal.state is not ProposalState.APPLIED:
             outcome = StepOutcome("rejected", error=rejection_text(proposal))
             return self.record("rejected", request=proposal.id, outcome=outcome)
-        assert proposal.call is not None
+        self.intent = replace(self.intent, correction=proposal.correction)
         left_out = self._left_out() if proposal.call.done_before else []
         supersedes = tuple(entry.id for entry in left_out)
         return self._run(self._call_key(), request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
+
+    def _take_earlier(self, earlier: EarlierCall, request: str) -> StepGrant:
+        done = self.step.state.steps.entries[earlier.step]
+        taken = self.current.action(self.current.taken_by(done))
+        if taken is not None and taken.key != done.key:
+            # Another call has got that result since the card was made, so this one may be new.
+            return self._put_to_vote(self._left_out(), EarlierCall(taken.id, taken.arguments))
+        outcome = None if done.has_result else _outcome_with(f"{self.intent.name} was done, but its result was lost.")
+        return self.record("done", request=request, replays=done.id, outcome=outcome)
+
+
+def _corrected(intent: StepIntent) -> dict[str, object]:
+    return {} if intent.correction is None else intent.correction.values
 
 
 def _has_private_input(state: RunState, node: str) -> bool:
