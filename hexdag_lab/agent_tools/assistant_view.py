@@ -120,6 +120,7 @@ class AssistantView:
         for name in self.hidden.intersection(side for side in sides if isinstance(side, str)):
             return f"{name} is {HIDDEN}"
         found = self.run.compare(*sides)
+        whole = found
         evidence = None if self.hidden else found.shown_evidence  # a study's holdout may be the objective
         found = found._replace(
             metrics=tuple(c for c in found.metrics if c.node not in self.hidden),
@@ -127,7 +128,7 @@ class AssistantView:
             previews={node: pair for node, pair in found.previews.items() if node not in self.hidden},
         )
         if self._rows:
-            return found.with_evidence(evidence).to_text()
+            return found.with_evidence(evidence).with_actions_of(whole, without=self.hidden).to_text()
         known = self.metrics()
         metrics = [c for c in found.metrics if c.name in known.get(c.node, ()) or _is_usual_metric(c.name)]
         previews = {}
@@ -138,7 +139,7 @@ class AssistantView:
         inputs = {key.rpartition(".")[2] for run in runs for version in run.versions for key in version.inputs}
         settings = tuple(c for c in found.settings if c.name.partition(".")[0] not in inputs)  # inputs are data
         found = found._replace(metrics=tuple(metrics), previews=previews, settings=settings)
-        return found.with_evidence(evidence).to_text()
+        return found.with_evidence(evidence).with_actions_of(whole, without=self.hidden).to_text()
 
     def question(self, node: str, text: str) -> str:
         """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""

@@ -171,8 +171,9 @@ class Toolbox:
 
     def runs(self) -> dict[str, Any]:
         """The runs of the lab, the latest last: id, status, version, how many nodes are done, open proposals."""
-        words = ("id", "status", "version", "done", "nodes", "open")
-        return {"runs": [{word: getattr(row, word) for word in words} for row in self.lab.runs()], "you": self.agent}
+        words = ("id", "status", "version", "done", "nodes", "open", "dry_run")
+        rows = (row._asdict() for row in self.lab.runs())
+        return {"runs": [{word: row[word] for word in words if word in row} for row in rows], "you": self.agent}
 
     def get_dag(self, run: str = "", focus: str = "", depth: int = 2) -> dict[str, Any]:
         """A run's graph; with `focus`, the nodes within `depth` steps of that node."""

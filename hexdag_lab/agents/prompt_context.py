@@ -27,6 +27,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
+from ..core.machine.explain.dry_runs import marked
 from ..core.machine.explain.review import objective_note
 from ..core.machine.model_calls.expected import calls_text, expected_calls
 from ..core.machine.state import RunState
@@ -189,7 +190,8 @@ class _Lines:
 def _head(state: RunState) -> str:
     counts = Counter(rec.state.value.lower() for rec in state.nodes.values())
     found = ", ".join(f"{count} {word}" for word, count in sorted(counts.items()))
-    return f"run {state.run}, version {state.version}: {len(state.nodes)} nodes ({found}). {_budget(state)}"
+    name = marked(state.run, state.dry_run)
+    return f"run {name}, version {state.version}: {len(state.nodes)} nodes ({found}). {_budget(state)}"
 
 
 def _budget(state: RunState) -> str:

@@ -43,6 +43,7 @@ from ..core.machine.evolve import replayed
 from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.diffs import version_code
+from ..core.machine.explain.dry_runs import status_text
 from ..core.machine.explain.pass_cost import versions_cost
 from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.explain.work import version_at_end
@@ -1361,7 +1362,7 @@ class Run:
         return exported.text
 
     def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
-        """Compare graph, parameters, metrics and previews of two versions, two nodes or two runs.
+        """Compare actions, graph, parameters, metrics and previews of two versions, two nodes or two runs.
 
         If the objective is an `hx.score`, the comparison of two versions also has `evidence`, with a verdict.
 
@@ -1377,7 +1378,9 @@ class Run:
             if isinstance(run, Run):
                 await_previews(run.feed)
         if isinstance(a, Run) and isinstance(b, Run):
-            return comparison(a.view, b.view, (a.id, b.id)).with_item_changes(item_changes(a.view, b.view))
+            old, new = a.view, b.view
+            found = comparison(old, new, (a.id, b.id)).with_item_changes(item_changes(old, new))
+            return found.with_actions(old, old.state.version, new, new.state.version)
         if type(a) is int and type(b) is int:
             from .version_evidence import version_evidence  # it loads NumPy
 
@@ -1385,7 +1388,9 @@ class Run:
             found = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
             evidence, is_private = version_evidence(self._connection, self.in_state(self.state), a, b, self._scores)
             found = with_study_scores(found, one.state, two.state).with_evidence(evidence, is_private=is_private)
-            return found.with_item_changes(item_changes_between(self.view, a, b))
+            return found.with_item_changes(item_changes_between(self.view, a, b)).with_actions(
+                self.view, a, self.view, b
+            )
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)
@@ -1575,7 +1580,7 @@ class Run:
             return f"<Run {self.id}: deleted>"
         state = self.state
         done = sum(rec.state == "SUCCEEDED" for rec in state.nodes.values())
-        return f"<Run {self.id}: {state.status}, v{state.version}, {done}/{len(state.nodes)} nodes>"
+        return f"<Run {self.id}: {status_text(state)}, v{state.version}, {done}/{len(state.nodes)} nodes>"
 
     def __panel__(self) -> Any:
         return screens.show(self, "panel")

@@ -46,6 +46,23 @@ class RunRow(NamedTuple):
     started: float
     led: bool
 
+    @property
+    def dry_run(self) -> bool:
+        """Whether it only lists its actions."""
+        return isinstance(self, _DryRunRow)
+
+
+class _DryRunRow(RunRow):
+    """A further field would break programs that unpack a row."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return f"{repr(RunRow(*self)).removesuffix(')')}, dry_run=True)"
+
+    def _asdict(self) -> dict[str, Any]:
+        return {**super()._asdict(), "dry_run": True}
+
 
 async def run_ids(store: Store, *, studies: bool = False) -> list[str]:
     """The ids of all runs, the latest last."""
@@ -64,7 +81,8 @@ async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False
             s = json.loads(found.data)
             led = id_ in here if here is not None else holder is not None and s.get("leader", holder) == holder
             what = (s["status"], s["version"], s["done"], s["nodes"], s["open"], s["by"], s["started"])
-            rows.append(RunRow(id_, *what, led=led))
+            kind = _DryRunRow if s.get("dry_run") else RunRow
+            rows.append(kind(id_, *what, led=led))
     return rows
 
 

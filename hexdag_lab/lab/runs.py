@@ -37,6 +37,7 @@ from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
 from .kernel import keep_app_globals
+from .repeated_runs import warn_of_repeats
 from .run_index import GOING_ON, actions_of, checked_id, credits_of, free_id, lessons_of, summary_of
 
 
@@ -70,6 +71,8 @@ def start(
     for agent in connection.agents.values():
         agent.check_graph(dag)
     fence = 0 if run_id is None else _after_deleted(connection, run_id)
+    if dry_run is None and not is_fork:
+        warn_of_repeats(connection, dag, inputs)
     keep_app_globals()
     seat_guests(connection)
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns

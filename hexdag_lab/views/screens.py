@@ -23,8 +23,10 @@ from ..lab.trial import TrialHandle
 from ..plain_files.cell_search import Search
 from ..plain_files.reporting.report import Report
 from ..runtime.publish.call_list import CallList
+from ..runtime.publish.results_shown import Comparison
 from .model.drafts import draft_text
 from .render.calls import calls_html
+from .render.comparison import comparison_html
 from .render.pictures import pictures_of
 from .render.study import study_svg
 from .render.svg import dag_svg, run_svg
@@ -51,8 +53,8 @@ def render(value: object, screen: Screen) -> Any:
             return _card_pictures(proposal, css_class="hexdag-card")
         case "outputs", ProposalHandle() | InboxList() | FileHistory() as shown:
             return _display(shown)
-        case "output", CallList() as calls:
-            return {HTML: calls_html(calls)}
+        case "output", CallList() | Comparison() as table:
+            return {HTML: calls_html(table) if isinstance(table, CallList) else comparison_html(table)}
         case "output", _:
             return _trial_widget(value) if isinstance(value, TrialHandle) else pictures_of(value)
         case "dashboard", Lab() as lab:

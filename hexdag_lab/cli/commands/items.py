@@ -59,6 +59,8 @@ def _items(options: argparse.Namespace) -> None:
             _check_columns(options, ids)
             if options.columns:
                 query["columns"] = {id_: id_ in options.columns for id_ in ids}
+        if items.dry_run_note:
+            print(items.dry_run_note)
         if (opened := table.opened()) is not None:
             _print_item(opened, options)
         elif options.export is not None:
@@ -104,6 +106,8 @@ def _print_list(table: ItemTable, options: argparse.Namespace) -> None:
     rows = page["rows"]
     while not options.all and len(rows) + sum(bool(row["error"]) for row in rows) > MAX_LINES:
         rows.pop()
+    if (actions := page["actions"]) is not None:
+        print(" · ".join([f"since {actions['since']}: {actions['headline']}", *actions["details"], *actions["gaps"]]))
     print(f"{options.node}: {', '.join(f'{count:,} {state}' for state, count in page['states'].items())}")
     if (changed := page["changed"]) and changed["summary"]:
         print(f"since v{changed['version']}: {changed['summary']}")
@@ -117,6 +121,14 @@ def _print_list(table: ItemTable, options: argparse.Namespace) -> None:
 
 def _print_item(item: OpenedItem, options: argparse.Namespace) -> None:
     print(f"item {item['key']} of {options.node}: {item['state']}")
+    for warning in item["warnings"]:
+        print(warning)
+    for action in item["actions"]:
+        print(f"{action['tool']}: {action['change']}")
+        for field in action["fields"]:
+            _print_field(f"  {field['name']}", field["text"])
+            if field["before"] is not None:
+                _print_field("    before", field["before"])
     for part, fields in (("item", item["item"]), ("result", item["result"])):
         for field in fields:
             name = f"{part}.{field['name']}" if field["name"] else part

@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from ...core.machine.explain.dry_runs import status_text
 from ...lab import Lab, Run
 from ...lab.proposal import ProposalHandle
 from ..parser import WORDS, Commands, must_exist, screen, version, watched
@@ -102,7 +103,7 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         console = screen()
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, after=seen)
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
-        console.print(f"run {run.id} is {run.status}", highlight=False)
+        console.print(f"run {run.id} is {status_text(run.state)}", highlight=False)
         if run.status == "FAILED" and _has_wrong_key(run):
             console.print(KEY_ADVICE.format(run=run.id), highlight=False, markup=False, soft_wrap=True)
         return 0 if run.status == "SUCCEEDED" else 1

@@ -9,6 +9,7 @@ from typing import Any
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import shortened
+from ...core.machine.explain.dry_runs import dry_run_note
 from ...runtime.publish.run_view import RunView, step_reader
 from ...runtime.publish.step_list import RecordedStep
 from ..parser import Commands, watched
@@ -51,9 +52,13 @@ def _steps(options: argparse.Namespace) -> None:
     if options.item is not None and node is None:
         raise ValueError(f"--item needs a map, as in `hexdag-lab steps {options.run} NODE --item {options.item}`")
     with watched(options.store) as lab:
-        steps = _find(lab.open_run(options.run).view, node, options)
+        view = lab.open_run(options.run).view
+        steps = _find(view, node, options)
+    note = dry_run_note(view.state, node or "")
+    if note and not options.json:
+        print(note)
     if options.json:
-        print(json.dumps([_figures(step) for step in steps]))
+        print(json.dumps([_figures(step, is_dry_run=bool(note)) for step in steps]))
     elif not steps:
         print("no actions" if options.actions else "no steps")
     else:
@@ -68,9 +73,10 @@ def _find(view: RunView, node: str | None, options: argparse.Namespace) -> list[
     return [step for step in reader.actions() if node in (None, step.node) and options.item in (None, str(step.item))]
 
 
-def _figures(step: RecordedStep) -> dict[str, Any]:
+def _figures(step: RecordedStep, *, is_dry_run: bool) -> dict[str, Any]:
     name = step.request if step.kind == "question" else step.name
-    return {field: getattr(step, field) for field in FIGURES} | {"name": name, "approved_by": step.approved_by}
+    fields = (*FIGURES, "is_planned", "is_refused", "needs_vote") if is_dry_run else FIGURES
+    return {field: getattr(step, field) for field in fields} | {"name": name, "approved_by": step.approved_by}
 
 
 def _print(steps: list[RecordedStep]) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from ...core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
 from ...core.base.wording import counted, size
 from ...core.machine.execution.pruning import KEEP
+from ...core.machine.explain.dry_runs import marked
 from ...lab.lab import connection_of
 from ...lab.runs import refuse_study
 from ...lab.tools import disk
@@ -88,7 +89,7 @@ def _export(options: argparse.Namespace) -> None:
                 storage.store, storage.journal, storage.blobs, options.run, path, allow_missing=options.allow_missing
             )
             _warn_of(moved.missing)
-            return f"{options.file}: run {moved.run}, {_contents(moved)}"
+            return f"{options.file}: run {marked(moved.run, moved.dry_run)}, {_contents(moved)}"
 
     path = Path(options.file)
     must_exist(options.store)
@@ -115,7 +116,8 @@ def _import(options: argparse.Namespace) -> None:
                 return f"the history of {moved.run}: {_contents(moved)}"
             moved = await imported(storage.store, storage.blobs, Path(options.file))
             _warn_of(moved.missing)
-            return f"run {moved.run}: {_contents(moved)}; to check it: hexdag-lab audit {moved.run}"
+            name = marked(moved.run, moved.dry_run)
+            return f"run {name}: {_contents(moved)}; to check it: hexdag-lab audit {moved.run}"
 
     print(asyncio.run(work()))
 

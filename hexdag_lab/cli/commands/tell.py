@@ -7,6 +7,7 @@ import sys
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import quoted
+from ...core.machine.explain.dry_runs import status_text
 from ...lab import Lab, Run
 from ..parser import POOL, Commands, screen, watched
 
@@ -37,7 +38,7 @@ def _tell(options: argparse.Namespace) -> int:
         options.started = run.id
         if follow_with_studies(lab, run, screen(), by if sys.stdin.isatty() else None):
             return 0
-        print(f"run {run.id} is {run.status}")
+        print(f"run {run.id} is {status_text(run.state)}")
         return 0 if run.status == "SUCCEEDED" else 1
 
 

@@ -18,6 +18,7 @@ from typing import Any
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
+from ...core.machine.explain.dry_runs import marked
 from ...core.proposals.proposal import ProposalState, run_of
 from ...core.runs.run import RunStatus
 from ...core.studies.terms import parent_of
@@ -96,7 +97,7 @@ def _runs(options: argparse.Namespace) -> None:
     for row in rows:
         # A file's run has our nodes, and its versions are not those of her file.
         progress = ("", "") if row.id in of_files else (f"v{row.version}", f"{passed[row.id]}/{row.nodes}")
-        table.add_row(row.id, _status(row), *progress, str(row.open), row.by)
+        table.add_row(row.id, marked(_status(row), row.dry_run), *progress, str(row.open), row.by)
     screen().print(table if rows else f"no runs in {where(options.store)}")
     for history in histories:
         file = os.path.relpath(history.path)

@@ -14,6 +14,7 @@ CONTEXTS = (40, 24, 12, 4)  #: characters that an excerpt keeps beside a differe
 _HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 #: An escape such as \n is no part of the next word, and each Chinese or Japanese character is a word of its own.
 _WORD = re.compile(r"\\.|\d+\.\d+|[^\W\u2e80-\u9fff]{1,30}|\S")
+_WORD_WITH_BLANKS = re.compile(r"[^\s\u2e80-\u9fff]+\s*|.", re.DOTALL)
 _SMALL_GAP = re.compile(r"[^\w\n]{0,3}")
 
 WordSpan = tuple[int, int]
@@ -106,6 +107,18 @@ def compare_words(old: str, new: str) -> tuple[tuple[Stretch, ...], tuple[Stretc
     """Return two texts, each with the words marked that the other lacks."""
     before, after = _changed_spans(old, new)
     return _cut_at(old, before, 0), _cut_at(new, after, 0)
+
+
+def inline_changes(old: str, new: str) -> list[tuple[str, str, str]]:
+    """Return two whole texts as one: a list of what both have, what is removed after that, and what is added."""
+    was = _WORD_WITH_BLANKS.findall(old)
+    now = _WORD_WITH_BLANKS.findall(new)
+    pieces = []
+    done = 0
+    for a, b, c, d in _differences(was, now):
+        pieces.append(("".join(was[done:a]), "".join(was[a:b]), "".join(now[c:d])))
+        done = b
+    return [*pieces, ("".join(was[done:]), "", "")]
 
 
 def _changed_spans(old: str, new: str) -> tuple[list[WordSpan], list[WordSpan]]:

@@ -132,7 +132,7 @@ def _facts_in(text: str) -> frozenset[str] | None:
     if len(_WORD.findall(text)) < MIN_WORDS or _CODE.match(text):
         return None
     facts = set()
-    for token in _TOKEN.findall(text):
+    for token in _TOKEN.findall(text.replace("</", "<")):  # a closing tag is no path
         if _ADDRESS.search(token):
             facts.add(token.rstrip(".,;:!?"))
         else:

@@ -13,6 +13,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 from ...core.base.canon import hash_of
 from ...core.base.safe_text import safe_line
 from ...core.evidence.digits import margin_of, rounded_pair
+from ...core.machine.explain.dry_runs import marked, status_text
 from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.explain.title import change_without_reasons
 from ...core.machine.questions.questions import may_answer, unanswered
@@ -74,6 +75,11 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
 
     For a resting run there is a notice if it came to rest after `since`. A study has one if its control finds
     something, if it is idle, and if it ends without a proposal, because its run tells of a proposal."""
+    for notice in _notices(state, now, since):
+        yield notice._replace(body={**notice.body, "dry_run": True}) if state.dry_run else notice
+
+
+def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
     if state.study is not None:
         yield from _study_notices(state, state.study, since)
         return
@@ -198,7 +204,7 @@ def _at_rest(state: RunState) -> Notice:
     id_ = f"{state.run}/{told}/{state.ran:.3f}"  # a new id each time that the run comes to rest
     body = {
         "schema": 1, "id": id_, "type": told.value, "person": state.owner, "run": state.run, "kind": "run",
-        "summary": f"run {state.run} is {state.status}", "by": state.owner, "reason": "; ".join(failed)[:WORDS],
+        "summary": f"run {state.run} is {status_text(state)}", "by": state.owner, "reason": "; ".join(failed)[:WORDS],
     }  # fmt: skip
     return Notice(id_, body)
 
@@ -263,7 +269,7 @@ _TO_READ = {
 
 
 def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
-    person, run, about = body["person"], body["run"], body["summary"]
+    person, run, about = body["person"], marked(body["run"], body.get("dry_run")), body["summary"]
     if body["type"] not in DECISIONS:
         return f"{person}: {about}", [body["reason"]]
     what = "asks" if body["kind"] == "question" else "proposes"

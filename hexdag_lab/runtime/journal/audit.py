@@ -118,6 +118,7 @@ class AuditReport(NamedTuple):
     missing: tuple[AuditFinding, ...] = ()
     studies: tuple[AuditReport, ...] = ()
     file_changes: tuple[FileChange, ...] = ()
+    dry_run: bool = False
 
 
 async def audited(
@@ -209,7 +210,8 @@ async def _report(
         for q in audit.state.questions.values()
     }
     votes, notes = tuple(audit.votes), tuple(audit.notes)
-    return AuditReport(run, len(rows), len(links), chained, head, votes, outcomes, findings, notes, missing)
+    report = AuditReport(run, len(rows), len(links), chained, head, votes, outcomes, findings, notes, missing)
+    return report._replace(dry_run=audit.state.dry_run is not None)
 
 
 class _Audit:
@@ -334,6 +336,7 @@ class _Audit:
                 self.wrong(*why)
                 return self.notes.append(f"the rows after {row.seq - 1} were not replayed")
         wanted = summary(self.state) if self.state.started else {}
+        wanted.pop("acted", None)  # it only serves a warning, and earlier releases did not write it
         differ = sorted(key for key, value in wanted.items() if self.summary and self.summary.get(key) != value)
         if differ:
             self.wrong(self.last, f"the run's summary differs from its journal in {', '.join(differ)}")

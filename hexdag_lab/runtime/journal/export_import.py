@@ -46,6 +46,7 @@ class Moved(NamedTuple):
     rows: int
     blobs: int
     missing: tuple[missing_blobs.Reference, ...] = ()
+    dry_run: bool = False
 
 
 class StudyCopy(NamedTuple):
@@ -109,8 +110,17 @@ async def exported(
         )
     about: dict[str, object] = {"what": _WHAT, "run": run}
     about |= {"studies": studies} if studies else {}
+    if _is_dry_run(whole.summary):
+        about["dry_run"] = True
     await asyncio.to_thread(write_package, path, about, parts, named, blobs)
-    return Moved(run, sum(map(len, journals)), len(named), missing)
+    return Moved(run, sum(map(len, journals)), len(named), missing, _is_dry_run(whole.summary))
+
+
+def _is_dry_run(summary: bytes) -> bool:
+    try:
+        return bool(json.loads(summary).get("dry_run"))
+    except (ValueError, AttributeError):  # a damaged run can still be moved, and its audit says what is wrong
+        return False
 
 
 def _missing(journals: Sequence[Sequence[Row]], blobs: Blobs) -> tuple[missing_blobs.Reference, ...]:
@@ -258,7 +268,7 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
     await asyncio.to_thread(put_blobs, path, package.blobs, blobs)
     await _journal(store, package, 0 if value is None else value.rev)
     missing = await asyncio.to_thread(_missing, journals, blobs)
-    return Moved(package.run, sum(map(len, journals)), len(package.blobs), missing)
+    return Moved(package.run, sum(map(len, journals)), len(package.blobs), missing, _is_dry_run(package.summary))
 
 
 def _check_fits(store: Store, package: Package | StudyCopy) -> None:

@@ -17,6 +17,7 @@ from ...core.base.errors import ErrorParts, SchemaError, StoreUnavailable
 from ...core.base.serial import loads
 from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
+from ...core.machine.explain.dry_runs import inputs_digest
 from ...core.machine.state import RunState
 from ...core.runs.run import SETTLED
 from ...ports import BatchStore, Blobs, Row, Store, Value
@@ -240,16 +241,25 @@ async def drafts_of(store: Store) -> list[str]:
     return sorted(found)
 
 
+MAX_ACTORS = 20  #: nodes that a summary names
+
+
 def summary(state: RunState) -> dict[str, Any]:
     """The status, progress and start of a run. `open`: proposals and questions that people or agents have to decide."""
     over = state.resting
     done = sum(rec.state in SETTLED for rec in state.nodes.values()) if over else len(state.dag) - state.left
     asked = sum(1 for _ in state.open_questions())
-    return {
+    found: dict[str, Any] = {
         "status": state.status.value, "version": state.version, "done": done, "nodes": len(state.dag),
         "open": len(state.open) + asked, "seq": state.seq, "at": state.at, "by": state.versions[0].by,
         "started": state.versions[0].at,
     }  # fmt: skip
+    if state.dry_run:
+        found["dry_run"] = True
+    if state.steps.actors:  # for the warning of a later run
+        nodes = sorted(state.steps.actors)[:MAX_ACTORS]
+        found["acted"] = {"nodes": nodes, "inputs": inputs_digest(state.inputs), "graph": state.dag.digest.hex()}
+    return found
 
 
 # -- `Past` is the list of a run's events. Events from before a snapshot are read from the journal only when they are

@@ -18,6 +18,7 @@ from typing import Any
 from ...core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError, error_with_fix
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
+from ...core.machine.explain.dry_runs import repeat_notices
 from ...core.machine.model_calls.new_samples import sample_notices
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
@@ -544,7 +545,8 @@ class Controller:
         if batch.offset > self._consumer.offset:
             puts[store_schema.OFFSET] = str(batch.offset).encode()
         for run in batch.events:
-            for notice in sample_notices(batch.state(run), batch.events[run]):
+            state, events = batch.state(run), batch.events[run]
+            for notice in (*sample_notices(state, events), *repeat_notices(state, events)):
                 self._surroundings.add(run, notice)
             self._surroundings.write(run, puts)
             if batch.state(run).resting:  # readers who see the end of a run also see its last output

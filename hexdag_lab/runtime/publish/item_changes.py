@@ -172,7 +172,7 @@ class ItemChanges:
             if with_texts and item.position in self.untried:
                 line += f": {value_text(item.after, 2 * MAX_VALUE)}"
             elif with_texts:
-                line += f": {_difference(item.before, item.after)}"
+                line += f": {difference_text(item.before, item.after)}"
             yield safe_line(line)
         if len(self.changed) > MAX_LISTED:
             yield f"  {dots_more(len(self.changed) - MAX_LISTED)}; .changed_items({node!r}) has all"
@@ -183,7 +183,7 @@ def _outcomes(values: MapValues) -> dict[int, Any]:
     return values.results_by_position | errors
 
 
-def _difference(before: Any, after: Any) -> str:
+def difference_text(before: Any, after: Any) -> str:
     """Show where two values differ, which may be far from their beginning."""
     old, new = fields_of(before), fields_of(after)
     if old and new:

@@ -11,7 +11,7 @@ from typing import Any
 from ...core.base.errors import HexdagError, NotFinished
 from ...core.base.safe_text import safe
 from ...core.machine.state import RunState
-from ...core.runs.items import ItemChoice, ItemRow
+from ...core.runs.items import ItemChoice, ItemIds, ItemRow
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
 from ...worker.maps.identity import UNSTABLE, ContentIds
@@ -179,6 +179,11 @@ class MapValues:
             return self._above.keys
         return range(len(self.rows))
 
+    @property
+    def ids(self) -> dict[int, ItemIds]:
+        """Those of the items that have started, by position."""
+        return self._reader.ids
+
     @cached_property
     def scopes(self) -> dict[Any, str]:
         """Those of the items that have started, by key."""
@@ -271,6 +276,9 @@ class MapValues:
             "cost": list(map(cost_of, steps)),
             "seconds": list(map(seconds.get, positions)),
         }
+        if self._state.dry_run:  # a column, so that `.to_csv()` says so too
+            columns["dry_run"] = [True] * len(positions)
+            columns["refused"] = [", ".join(step.name for step in own if step.is_refused) or None for own in steps]
         return frame_of(self.keys, columns | field_columns("item", items) | field_columns("result", results))
 
     def _steps(self) -> list[list[RecordedStep]]:

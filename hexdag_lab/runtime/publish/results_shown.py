@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import replace
 from difflib import get_close_matches
 from types import MappingProxyType
@@ -11,17 +11,20 @@ from typing import Any, NamedTuple
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import full_repr
 from ...core.base.safe_text import safe
+from ...core.base.screens import bundle
 from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, PassCost, diff
 from ...core.dag.node import TEXT_PARAMS, NodeRef, name_of
 from ...core.evidence.evidence import Evidence
+from ...core.machine.explain.dry_runs import marked
 from ...core.machine.explain.pass_cost import GraphPass, pass_cost
 from ...core.machine.explain.work import version_at_end
 from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
+from .action_changes import ActionChanges, action_changes, actions_frame
 from .item_changes import ItemChanges
 from .item_values import state_in
 from .run_view import RunView, settings_of, shows_results, values_in
@@ -122,13 +125,80 @@ class Comparison(NamedTuple):
         """Return it with `item_changes`, which `_replace` and `with_evidence` do not keep.
 
         :meta private:"""
-        if not changes:
-            return self
+        return self._with(changes=changes) if changes else self
+
+    def _with(self, **findings: Any) -> Comparison:
         judged = _JudgedComparison(*self)
-        judged.found = self.evidence
-        judged.is_private = self.shown_evidence is None
-        judged.changes = changes
+        vars(judged).update(getattr(self, "__dict__", {}), **findings)
         return judged
+
+    @property
+    def action_changes(self) -> Mapping[str, ActionChanges]:
+        """For each node that has called an action.
+
+        :meta private:"""
+        return {}
+
+    @property
+    def dry_runs(self) -> tuple[bool, bool]:
+        """Whether each side is of a dry run.
+
+        :meta private:"""
+        return False, False
+
+    def with_actions(self, old: RunView, one: int, new: RunView, two: int) -> Comparison:
+        """Return it with the `action_changes` between two versions, which `_replace` and `with_evidence` do not keep.
+
+        :meta private:"""
+        actions = action_changes(old, one, new, two, self.names)
+        are_dry = bool(old.state.dry_run), bool(new.state.dry_run)
+        return self._with(actions=actions, are_dry=are_dry) if actions or any(are_dry) else self
+
+    def with_actions_of(self, other: Comparison, *, without: Container[str]) -> Comparison:
+        """Return it with the `action_changes` of another, except those of some nodes.
+
+        :meta private:"""
+        actions = {node: changes for node, changes in other.action_changes.items() if node not in without}
+        return self._with(actions=actions, are_dry=other.dry_runs)
+
+    @property
+    def title(self) -> str:
+        """Both sides: "desk -> draft (dry run)".
+
+        :meta private:"""
+        if all(self.dry_runs):
+            return f"dry run: {' -> '.join(self.names)}"
+        return " -> ".join(map(marked, self.names, self.dry_runs))
+
+    def changed_actions(self, node: NodeRef | None = None) -> Any:
+        """Return a pandas DataFrame of the actions that differ between two versions or two runs.
+
+        Its columns are `item`, `tool`, `change`, `before` and `after`. The last two are dicts of arguments, or None.
+        `change` is "added", "dropped", "changed" or "text". The last means that only prose differs: texts of four
+        words or more, with the same numbers and addresses.
+
+        An item that has failed or has not finished on one side has no row. A warning names it, and
+        `attrs["not_compared"]` has the reasons by node and item.
+
+        Args:
+            node: Only the actions of this node, given by its name or function.
+
+        Raises:
+            SchemaError: If neither side has that node, or if two nodes are compared.
+        """
+        graphs = self.graph.graphs or ()
+        if (
+            not self.action_changes
+            and graphs
+            and graphs[0] is graphs[1]
+            and all(name in graphs[0] for name in self.names)
+        ):
+            raise SchemaError("actions are compared between versions or runs, not nodes; use run.compare(1, 2)")
+        name = None if node is None else name_of(node)
+        if name is not None and not any(name in graph for graph in graphs):
+            acting = ", ".join(self.action_changes) or "none"
+            raise SchemaError(f"neither {' nor '.join(self.names)} has a node {name!r}; the nodes that act: {acting}")
+        return actions_frame([changes for changes in self.action_changes.values() if name in (None, changes.node)])
 
     def changed_items(self, node: NodeRef) -> Any:
         """Return a pandas DataFrame of the items of a map whose results differ, with `item`, `before` and `after`.
@@ -150,7 +220,10 @@ class Comparison(NamedTuple):
 
     def as_data(self) -> dict[str, Any]:
         """Return the comparison as plain data. It has a "cost" and "evidence" only if these are known."""
+        actions = {node: changes.as_data() for node, changes in self.action_changes.items()}
         return {
+            **({"dry_runs": list(self.dry_runs)} if any(self.dry_runs) else {}),
+            **({"actions": actions} if actions else {}),
             **({} if self.shown_evidence is None else {"evidence": self.shown_evidence.to_dict()}),
             **({} if self.cost is None else {"cost": self.cost._asdict()}),
             "names": list(self.names), "graph": str(self.with_cost(None).graph).splitlines(),
@@ -167,8 +240,10 @@ class Comparison(NamedTuple):
         """Return it as text. Without `with_texts`, changed rows are only named by their numbers.
 
         :meta private:"""
-        lines = [f"{self.names[0]} -> {self.names[1]}"]
-        lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.settings)]
+        lines = [self.title]
+        for actions in self.action_changes.values():
+            lines += [f"  {line}" for line in actions.lines(with_texts=with_texts)]
+        lines += [f"  {change.node}.{change.name}: {change_text(change)}" for change in (*self.metrics, *self.settings)]
         told = {change.node for change in self.metrics}
         if with_texts:  # the changed items say more than the first few
             told |= {node for node, changes in self.item_changes.items() if changes.shows_values()}
@@ -184,6 +259,9 @@ class Comparison(NamedTuple):
     def __repr__(self) -> str:
         return str(self)
 
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, Any]:
+        return bundle(self, str(self))
+
 
 class _JudgedComparison(Comparison):
     """Has its findings beside the tuple, because a further field would break programs that unpack a comparison."""
@@ -191,6 +269,16 @@ class _JudgedComparison(Comparison):
     found: Evidence | None = None
     is_private: bool = False
     changes: Mapping[str, ItemChanges] = MappingProxyType({})
+    actions: Mapping[str, ActionChanges] = MappingProxyType({})
+    are_dry = False, False
+
+    @property
+    def action_changes(self) -> Mapping[str, ActionChanges]:
+        return self.actions
+
+    @property
+    def dry_runs(self) -> tuple[bool, bool]:
+        return self.are_dry
 
     @property
     def item_changes(self) -> Mapping[str, ItemChanges]:
@@ -205,7 +293,8 @@ class _JudgedComparison(Comparison):
         return None if self.is_private else self.found
 
 
-def _text(change: Change) -> str:
+def change_text(change: Change) -> str:
+    """Return both values, and the difference of numbers: "3 -> 5 (+2)"."""
     before, after = as_number(change.before), as_number(change.after)
     if before is not None and after is not None:
         if type(change.before) is int and type(change.after) is int:

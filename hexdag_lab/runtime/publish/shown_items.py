@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
 from ...core.dag.code_change import same_node
+from ...core.machine.explain.dry_runs import dry_run_note
 from ...core.machine.explain.work import version_at_end
 from ...core.machine.state import RunState
 from ...core.machine.steps.record import StepEntry
@@ -20,6 +21,7 @@ from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
 from ...worker.maps.outcomes import ItemOutcome, decode_batch, key_text
 from ...worker.maps.source import ItemSource, source_of
+from .action_changes import ActionChanges, latest_action_changes
 from .item_cells import ABSENT
 from .item_changes import MAX_BYTES, TOO_LARGE, ItemChanges
 from .item_list import FIRST, ItemList, ItemReader
@@ -48,6 +50,7 @@ class ItemFigures(NamedTuple):
     actions: Counter[str]
     tools: Counter[str]
     is_replayed: bool = False
+    refused: tuple[str, ...] = ()  # the requests that a dry run has not sent
 
 
 NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
@@ -102,6 +105,7 @@ class ShownItems:
             self._forget()
         if rec is not self._rec:
             self._changes.clear()
+            self._actions.clear()
         self._view, self._rec, self._made_of, self._attempt = view, rec, made_of, attempt
         self.revision += 1
         self.notes: list[str] = []
@@ -120,6 +124,7 @@ class ShownItems:
         self._figures: dict[int, ItemFigures] = {}  # of the items that have ended
         self._earlier: dict[int, tuple[MapValues, bool]] = {}
         self._changes: dict[int, ItemChanges] = {}
+        self._actions: dict[int, ActionChanges | None] = {}
         self._old: dict[int, OldOutcome] | None = None
         self._is_public = False
 
@@ -264,6 +269,10 @@ class ShownItems:
     # -- figures
 
     @property
+    def dry_run_note(self) -> str:
+        return dry_run_note(self._view.state, self.node)
+
+    @property
     def has_steps(self) -> bool:
         return has_steps(self._view.state, self.node)
 
@@ -281,7 +290,10 @@ class ShownItems:
             cost=cost_of(steps),
             is_replayed=all(step.replayed for step in steps if step.kind == "model"),
             actions=Counter(step.name for step in steps if step.is_action and step.state == "done"),
-            tools=Counter(step.name for step in steps if step.kind == "tool" and not step.is_action),
+            tools=Counter(
+                step.name for step in steps if step.kind == "tool" and not (step.is_action or step.is_refused)
+            ),
+            refused=tuple(dict.fromkeys(step.name for step in steps if step.is_refused)),
         )
         if self.states[position] in (*WITH_RESULT, "failed"):
             self._figures[position] = figures
@@ -331,6 +343,12 @@ class ShownItems:
             return False
         scope = self._view.state.steps.scope(self.node, name)
         return bool(scope.progress.steps) and scope.pass_id[0] <= before.record.fence
+
+    def actions_since(self, number: int) -> ActionChanges | None:
+        """With 0, compare with the previous outcome. None if there is none, or if the map never acts."""
+        if number not in self._actions:
+            self._actions[number] = latest_action_changes(self._view, self.node, number)
+        return self._actions[number]
 
     def changes_since(self, number: int) -> ItemChanges:
         state = self._view.state

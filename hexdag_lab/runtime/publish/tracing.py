@@ -97,6 +97,8 @@ class TracedSpans:
         match event:
             case ev.RunStarted():
                 about = {"run": event.run, "by": event.by, "nodes": len(event.dag), "schedule": event.schedule}
+                if event.dry_run:
+                    about["dry_run"] = True
                 self._name, self._run_span = event.run, self._begun(f"run {event.run}", event.at, None, about)
             case ev.RunFinished():
                 self._finish(event)

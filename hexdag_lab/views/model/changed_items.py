@@ -7,7 +7,7 @@ from itertools import islice
 from typing import Any
 
 from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
+from ...core.base.safe_text import safe, safe_line
 from ...runtime.publish.item_cells import ABSENT
 from ...runtime.publish.item_changes import ItemChanges
 from ...worker.maps.outcomes import key_text
@@ -15,6 +15,7 @@ from .item_data import ChangedItemRow, ChangedItems, ItemField
 from .item_fields import cell_text, changed_fields, excerpts, field_name
 
 MAX_LISTED = 200  #: items of a map
+MAX_WHOLE = 5000  #: characters of a field; a longer one is whole only in the table of its map
 MAX_FIELDS = 8  #: of an item
 
 
@@ -57,7 +58,7 @@ def _fields(before: Any, after: Any) -> list[ItemField]:
     changed = changed_fields(before, after)
     fields: list[ItemField] = []
     for path, texts in islice(changed.items(), MAX_FIELDS):
-        old, new = excerpts(*texts)
+        old, new = excerpts(*texts) if max(map(len, texts)) > MAX_WHOLE else map(safe, texts)
         fields.append({"name": field_name(path), "text": new, "before": None if before is ABSENT else old})
     if len(changed) > MAX_FIELDS:
         fields.append({"name": "", "text": f"and {len(changed) - MAX_FIELDS:,} more fields", "before": None})

@@ -95,7 +95,7 @@ class ConversationPage:
         entry = state.steps.entries.get(data["step_id"])
         if entry is None:
             return
-        if data["role"] == "action" and entry.state == "done":
+        if entry.intent.kind == "action" and entry.state == "done":
             data["done_at"] = state.steps.entries.get(entry.origin, entry).at
         if (proposal := state.proposals.get(entry.request)) is not None:
             row = call_row(state, shown_to(state, proposal, self._viewer), self._viewer)

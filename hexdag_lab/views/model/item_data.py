@@ -12,7 +12,7 @@ class ItemQuery(TypedDict):
     first: NotRequired[int]
     opened: NotRequired[int | None]  # a position
     search: NotRequired[str]
-    only: NotRequired[str]  # a state, or "changed"
+    only: NotRequired[str]  # a state, "changed", or a key of `ItemTablePage.filters`
     since: NotRequired[int]  # a version; by default the latest with other outcomes
     tool: NotRequired[str]  # a key of `ItemTablePage.tools`
     sort: NotRequired[str]  # the id of a column
@@ -26,7 +26,7 @@ class ItemColumn(TypedDict):
 
     id: str
     head: str
-    part: Literal["item", "result", "steps"]
+    part: Literal["change", "item", "result", "steps"]
     is_number: bool
     is_shown: bool
     empty: NotRequired[int]  # how many results lack this field
@@ -53,6 +53,35 @@ class ChangedSince(TypedDict):
     summary: str
 
 
+class ItemField(TypedDict):
+    """`name` is empty for a value without fields. `before` is null unless it has changed."""
+
+    name: str
+    text: str
+    before: str | None
+
+
+class ChangedAction(TypedDict):
+    """`key` is that of its item, and `fields` are its arguments."""
+
+    key: str
+    tool: str
+    change: Literal["added", "dropped", "changed", "text"]
+    fields: list[ItemField]
+
+
+class ChangedActions(TypedDict):
+    """Those of a node. `gaps` say what was not compared, and `more` counts the changes that are not listed."""
+
+    node: str
+    since: str
+    headline: str
+    details: list[str]
+    gaps: list[str]
+    rows: list[ChangedAction]
+    more: int
+
+
 class ItemTablePage(TypedDict):
     """`total` counts the items that match the query. `states` and `tools` count all items."""
 
@@ -66,15 +95,10 @@ class ItemTablePage(TypedDict):
     states: dict[str, int]
     tools: dict[str, int]
     changed: ChangedSince | None
+    actions: ChangedActions | None  # without rows
+    filters: dict[str, str]  # the labels of further values of `ItemQuery.only`
+    dry_run: str  # what to say of a dry run; empty in any other
     notes: list[str]
-
-
-class ItemField(TypedDict):
-    """`name` is empty for a value without fields. `before` is null unless it has changed."""
-
-    name: str
-    text: str
-    before: str | None
 
 
 class ItemFailure(TypedDict):
@@ -99,6 +123,8 @@ class OpenedItem(TypedDict):
     failure: ItemFailure | None
     has_steps: bool
     old: OldItem | None
+    actions: list[ChangedAction]
+    warnings: list[str]
 
 
 class ItemsCsv(TypedDict):

@@ -13,6 +13,7 @@ from ...core.base.errors import HexdagError
 from ...core.base.field_types import encodable
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import dollars
+from ...runtime.publish.action_changes import ActionChanges, ComparedItem
 from ...runtime.publish.item_cells import (
     ABSENT,
     CellPath,
@@ -26,6 +27,7 @@ from ...runtime.publish.item_cells import (
 )
 from ...runtime.publish.item_changes import ChangedItem, ItemError
 from ...runtime.publish.shown_items import ItemFigures, ShownItems
+from .changed_actions import change_text, changed_action, changed_actions
 from .item_data import ChangedSince, ItemColumn, ItemQuery, ItemTablePage, ItemTableRow, OldItem, OpenedItem
 from .item_fields import MAX_FIELDS, MAX_OPENED, cell_text, changed_fields, excerpts, field_name, opened_fields
 from .items import whole_failure
@@ -34,6 +36,12 @@ PAGE = 50  #: items
 MAX_COUNTED = 2000  #: items of a map whose tools and changes are counted before anybody asks
 MAX_NAME = 60  #: characters of the filters in the name of a file
 FIGURES = ("actions", "tools", "calls", "cost")
+#: Values of `only`, with their labels.
+ACTION_FILTERS = {
+    "acts-differently": "Act differently",
+    "only-text": "Only text differs",
+    "not-compared": "Not compared",
+}
 TIMES = "\N{MULTIPLICATION SIGN}"
 
 ItemSide = Literal["item", "result"]
@@ -50,6 +58,9 @@ class ItemTable:
         self._changed: dict[int, ChangedItem] = {}
         self._shows_before = False
         self._since = self._compare()
+        self._actions = self._compare_actions()
+        compared = self._actions.items if self._actions else []
+        self._compared = {item.position: item for item in compared if item.position is not None}
         self._errors, self._order = items.errors, items.order
         self._old = items.old_outcomes() if shows_old else {}
         if self._old:
@@ -89,7 +100,34 @@ class ItemTable:
             return None
         return since
 
+    def _compare_actions(self) -> ActionChanges | None:
+        if len(self._all) > MAX_COUNTED and self._query.get("only") not in ("changed", *ACTION_FILTERS):
+            return None
+        asked = self._query.get("since", 0)
+        return self._items.actions_since(asked if asked in self._items.earlier_versions else 0)
+
     # -- which items
+
+    def _action_filter(self, position: int) -> str:
+        """Return the one of `ACTION_FILTERS` that an item passes; empty if it acts as before."""
+        item = self._compared.get(position)
+        if item is None:
+            return ""
+        if item.why_not_compared:
+            return "not-compared"
+        if item.acts_differently:
+            return "acts-differently"
+        return "only-text" if item.changes else ""
+
+    def _filters(self, counted: Sequence[ItemFigures]) -> dict[str, str]:
+        """The chosen one stays when an edit leaves it empty. A long map has counted only one page."""
+        counts = Counter(map(self._action_filter, self._compared))
+        counts["refused"] = sum(bool(own.refused) for own in counted)
+        labels = {**ACTION_FILTERS, "refused": "Request refused"}
+        offered = [only for only in labels if counts[only] or only == self._query.get("only")]
+        if len(counted) < len(self._all):
+            return {only: labels[only] for only in offered}
+        return {only: f"{labels[only]} {counts[only]:,}" for only in offered}
 
     def matching(self) -> Sequence[int]:
         """Return the positions of the items that pass the filters, in their order."""
@@ -97,6 +135,10 @@ class ItemTable:
         positions = self._order
         if (only := query.get("only")) == "changed":
             positions = [position for position in positions if position in self._changed]
+        elif only in ACTION_FILTERS:
+            positions = [position for position in positions if self._action_filter(position) == only]
+        elif only == "refused":
+            positions = [at for at, own in zip(positions, items.figures(positions), strict=True) if own.refused]
         elif only:
             positions = [position for position in positions if items.states[position] == only]
         if tool := query.get("tool"):
@@ -130,7 +172,9 @@ class ItemTable:
             return self._items.keys
         if column == "state":
             return self._items.states
-        if column in FIGURES:
+        if column == "change":
+            return list(map(self._change_text, self._all))
+        if column in (*FIGURES, "refused"):
             cells = (getattr(own, column) for own in self._items.figures(self._all))
             return [cell.total() if isinstance(cell, Counter) else cell for cell in cells]
         for part, values in self._values.items():
@@ -144,7 +188,8 @@ class ItemTable:
     def column_ids(self) -> list[str]:
         """Return the columns of all items, and not only those of a page."""
         fields = dict.fromkeys(id_ for position in self._all for id_, _ in self._fields(position))
-        return [*fields, *FIGURES, "key", "state"]
+        leading = (column["id"] for column in self._leading_columns(self._items.figures(self._all)))
+        return [*fields, *FIGURES, *leading, "key", "state"]
 
     # -- a page
 
@@ -153,7 +198,8 @@ class ItemTable:
         positions = matching[first : first + size]
         counted = self._items.figures(self._all if len(self._all) <= MAX_COUNTED else positions)
         columns = [*self._field_columns("item", positions), *self._field_columns("result", positions)]
-        columns += _figure_columns(counted)
+        columns = [*self._leading_columns(counted), *columns]
+        columns += _figure_columns(counted, is_dry_run=bool(self._items.dry_run_note))
         for column in columns:
             is_wanted = column["is_shown"] or column["id"] == self._query.get("sort")
             column["is_shown"] = self._query.get("columns", {}).get(column["id"], is_wanted)
@@ -173,8 +219,19 @@ class ItemTable:
             "states": dict(Counter(self._items.states)),
             "tools": dict(sorted(tools.items())) if len(counted) == len(self._all) else {},
             "changed": self._since,
+            "actions": None if self._actions is None else changed_actions(self._actions, most=0),
+            "filters": self._filters(counted),
+            "dry_run": self._items.dry_run_note,
             "notes": list(map(safe_line, self._items.notes)),
         }
+
+    def _leading_columns(self, counted: Sequence[ItemFigures]) -> Iterator[ItemColumn]:
+        used = {"change": any(map(self._action_filter, self._compared)), "refused": any(own.refused for own in counted)}
+        for name in filter(used.get, used):
+            yield {"id": name, "head": name, "part": "change", "is_number": False, "is_shown": True}
+
+    def _change_text(self, position: int) -> str:
+        return change_text(self._compared[position]) if position in self._compared else ""
 
     def _count_empty(self, column: str) -> int:
         cells = zip(self._values["result"], self._sort_values(column) or (), strict=False)
@@ -218,6 +275,7 @@ class ItemTable:
 
     def _row(self, position: int, figures: ItemFigures, shown: set[str]) -> ItemTableRow:
         cells = dict(self._fields(position, with_old=True)) | _figure_texts(figures)
+        cells["change"] = self._change_text(position)
         texts = {id_: cell_text(cell) for id_, cell in cells.items() if id_ in shown}
         before = {}
         for path, pair in self._changes_of(position).items():
@@ -243,6 +301,10 @@ class ItemTable:
             has_conversation = items.states[position] == "waiting" and items.has_conversation(old)
             result = old.value
             origin = OldItem(version=old.version, position=old.position, has_conversation=has_conversation)
+        compared = self._compared.get(position, ComparedItem(position, None))
+        warnings = [f"The dry run has refused {request}." for request in items.figures([position])[0].refused]
+        if compared.why_not_compared:
+            warnings.append(f"Its actions are not compared: {compared.why_not_compared}.")
         return {
             "position": position,
             "key": cell_text(items.key(position)),
@@ -252,6 +314,8 @@ class ItemTable:
             "failure": None if failed is None else whole_failure(failed, MAX_OPENED),
             "has_steps": items.has_steps,
             "old": origin,
+            "actions": [changed_action(compared.key, change) for change in compared.changes],
+            "warnings": list(map(safe_line, warnings)),
         }
 
     # -- a file
@@ -259,6 +323,8 @@ class ItemTable:
     def file_name(self, matching: Sequence[int]) -> str:
         """Return "solve.csv", or under a filter "solve-failed-7-of-200.csv"."""
         query, name = self._query, self._items.node
+        if self._items.dry_run_note:
+            name += "-dry-run"
         if filters := " ".join([query.get("only", ""), query.get("tool", ""), query.get("search", "")]).strip():
             words = re.findall(r"\w+", filters[:MAX_NAME])
             name = "-".join([name, *words, f"{len(matching)}-of-{len(self._all)}"])
@@ -274,12 +340,20 @@ class ItemTable:
                 record.update((_column_id("before", at), cell) for at, cell in leaves(self._changed[position].before))
         ids = list(dict.fromkeys(id_ for record in records for id_ in record))
         ids.sort(key=lambda id_: ("item", "before", "result").index(id_.partition(".")[0]))
-        yield ["key", "state", *ids, "error", *FIGURES]
+        is_dry_run = bool(items.dry_run_note)
+        heads = ["key", "state", *ids, "error", *FIGURES]
+        if is_dry_run:
+            heads[heads.index("actions")] = "planned_actions"
+            heads += ["dry_run", "refused"]
+        yield heads
         keys = items.keys
         for position, record, own in zip(positions, records, items.figures(positions), strict=True):
             cells = [keys[position], items.states[position], *map(record.get, ids), items.errors[position]]
             cost = None if isnan(own.cost) else round(own.cost, 10)
-            yield list(map(_csv_cell, [*cells, _tools_text(own.actions), _tools_text(own.tools), own.calls, cost]))
+            cells += [_tools_text(own.actions), _tools_text(own.tools), own.calls, cost]
+            if is_dry_run:
+                cells += [True, ", ".join(own.refused)]
+            yield list(map(_csv_cell, cells))
 
 
 def _csv_cell(value: Any) -> Any:
@@ -292,17 +366,19 @@ def _column_id(part: str, path: CellPath) -> str:
     return f"{part}.{field_name(path)}" if path else part
 
 
-def _figure_columns(figures: Sequence[ItemFigures]) -> Iterator[ItemColumn]:
+def _figure_columns(figures: Sequence[ItemFigures], *, is_dry_run: bool) -> Iterator[ItemColumn]:
     has_actions = any(own.actions for own in figures)
     has_calls = any(own.calls for own in figures)
     used = {"actions": has_actions, "tools": any(own.tools for own in figures), "calls": has_calls, "cost": has_calls}
     for name in filter(used.get, FIGURES):
         is_shown = name != "tools" or not has_actions
-        yield {"id": name, "head": name, "part": "steps", "is_number": name in ("calls", "cost"), "is_shown": is_shown}
+        head = "planned actions" if is_dry_run and name == "actions" else name
+        yield {"id": name, "head": head, "part": "steps", "is_number": name in ("calls", "cost"), "is_shown": is_shown}
 
 
 def _figure_texts(figures: ItemFigures) -> dict[str, str]:
     texts = {"actions": _tools_text(figures.actions), "tools": _tools_text(figures.tools)}
+    texts["refused"] = ", ".join(figures.refused)
     if figures.calls:
         texts["calls"] = f"{figures.calls:,}"
         texts["cost"] = "unknown" if isnan(figures.cost) else dollars(figures.cost)

@@ -14,6 +14,7 @@ from ...core.evidence.digits import margin_of, rounded_pair
 from ...core.evidence.evidence import Evidence
 from ...core.machine.events import AnyEvent
 from ...core.machine.execution.holds import held_by
+from ...core.machine.explain.dry_runs import dry_run_note
 from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
@@ -74,7 +75,8 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     if objective is not None and (value := objective.top(found)) is not None:
         best = {"metric": objective.metric, "text": wording.number(value)}
     return {
-        "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
+        "run": state.run, "status": state.status.value, "version": state.version,
+        "word": _word(state, viewer), "dry_run": dry_run_note(state),
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
         "goal": wording.clean(state.discussion.goal, 1000), "thinking": thinking_agents(state),
         "troubles": troubles(state),

@@ -12,6 +12,7 @@ from ...core.base.safe_text import safe
 from ...core.dag.code.source.literals import literal
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.node import SOURCE, NodeSpec
+from ...core.machine.explain.dry_runs import USE_A_DRY_RUN
 from ...core.machine.model_calls.estimates import one_pass
 from ...core.runs.model_calls import dollars
 from ...lab.kernel import in_kernel
@@ -47,6 +48,8 @@ class LiveCells:
             fresh.append(f"changed, but not rerun automatically: {what}; run.run_stale() reruns it")
             if seconds := self._graph.sync.seconds:
                 fresh[-1] += f", and run.follow(repeat={60 * (int(seconds) // 30 + 1)}) makes that automatic"
+        if fresh and any(name in view.state.steps.actors for name in (*held, *view.outdated)):
+            fresh.append(USE_A_DRY_RUN)
         if new or fresh:
             print(safe("\n".join([*new, *fresh])))
         if fresh and in_kernel():

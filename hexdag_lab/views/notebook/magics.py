@@ -35,6 +35,7 @@ from ...core.dag.diff import diff
 from ...core.dag.followers import followers
 from ...core.dag.node import node
 from ...core.machine.explain.diffs import proposal_diff
+from ...core.machine.explain.dry_runs import marked
 from ...core.machine.explain.review import objective_note
 from ...core.proposals.proposal import Proposal, run_of
 from ...lab import Lab, Run
@@ -206,7 +207,7 @@ def _status(lab: Lab) -> Iterator[str]:
         waits = f", {row.open} open" if row.open else ""
         # `done` also counts the nodes that have failed or never ran.
         done = "" if row.status in ("FAILED", "CANCELLED") else f"{row.done}/{row.nodes}  "
-        yield f"{row.id:12} v{row.version}  {done}{row.status}{waits}"
+        yield f"{row.id:12} v{row.version}  {done}{marked(row.status, row.dry_run)}{waits}"
     if not rows:
         yield "no runs yet; lab.start(dag) starts one"
     waiting = [str(p.id) for p in lab.inbox()]

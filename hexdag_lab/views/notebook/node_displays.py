@@ -12,12 +12,14 @@ import secrets
 import sys
 import threading
 import time
+from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from IPython.display import DisplayHandle
 
 from ...core.base.errors import HexdagError
+from ...core.machine.state import RunState
 from ...core.runs.run import SETTLED, NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
@@ -25,7 +27,8 @@ from ...lab.run import run_following
 from ...lab.waiting import await_previews
 from ...runtime.publish.run_view import RunView, hides_result
 from ...worker.cell.recording import MOST_DISPLAYS
-from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of
+from .action_outputs import CellActions
+from .node_outputs import Bundle, dry_run_lines, fitted, joined, outputs_of, state_lines, state_of
 from .version_offers import VersionOffers
 
 if TYPE_CHECKING:
@@ -37,6 +40,7 @@ MOST_PLACES = 2 * MOST_DISPLAYS + 2  #: enough for a text before each display an
 CHARTS = ("plotly", "altair")  #: libraries whose charts each need their own output
 MOST_NODES = 12  #: a cell with more nodes shows one line for each
 SHORT = 200  #: characters of a result in such a line
+MAX_PLAIN_EDITS = 20  #: cells without nodes whose changed actions may still be to come
 INTERVAL = 0.1  #: seconds for which changes are collected
 EMPTY = Bundle({"text/plain": ""})
 #: Without its kernel, JupyterLab says "model not found" in place of the table. This output hides that.
@@ -51,7 +55,7 @@ _BELOW_TABLE = Bundle(
 
 @dataclass(eq=False)
 class _Area:
-    """The outputs of one node, or the lines of many.
+    """The outputs of one node, the lines of many, or only the changed actions of a cell without nodes.
 
     Attributes:
         shown: The outputs that it fills, the line first.
@@ -62,9 +66,11 @@ class _Area:
     names: list[str]
     since: float
     cell: _CellOutputs
+    actions: CellActions
     shown: list[Bundle] = field(default_factory=list)
     outputs: tuple[object, list[Bundle]] = (None, [])
     cards: list[Bundle] | None = None
+    dry_run: Bundle | None = None
     buttons: SpendingButtons | None = None
 
 
@@ -103,6 +109,9 @@ class NodeDisplays:
         self._unsynced: set[str] = set()  # nodes whose cells have run since the last update of the graph
         self._tables: dict[str, ItemsWidget] = {}  # by map; each has a thread, so they outlast edits
         self._cell_began = time.time()
+        self._before_cell = graph.feed.state
+        self._edits: list[tuple[RunState, _CellOutputs]] = []  # the cells since the last update, and what they found
+        self._plain_edits: deque[_Area] = deque(maxlen=MAX_PLAIN_EDITS)
         self._lock = threading.RLock()
         self._due = self._stopped = False
         self._stops = [graph.feed.observe(lambda event: self._redraw_soon()), graph.feed.on_log(self._redraw_soon)]
@@ -117,6 +126,7 @@ class NodeDisplays:
 
     def _cell_begins(self, _: object) -> None:
         self._cell_began = time.time()
+        self._before_cell = self._graph.feed.state
 
     def cell_ended(self, made: list[str]) -> None:
         """Give outputs to the nodes that a cell has made, and bring all others up to date."""
@@ -129,7 +139,7 @@ class NodeDisplays:
             names = [name for name in nodes if name not in self._areas or self._areas[name][0] is not nodes[name]]
             cell = _CellOutputs(self._request())
             for group in [names] if len(names) > MOST_NODES else [[name] for name in names]:
-                area = _Area(group, self._cell_began, cell)
+                area = _Area(group, self._cell_began, cell, CellActions(group[0]))
                 self._areas.update({name: (nodes[name], area) for name in group})
                 cell.areas.append(area)
                 area.shown = _filled(self._bundles(self._graph.view, area), 1 + self._places(area))
@@ -137,6 +147,7 @@ class NodeDisplays:
                 cell.handles.append(handle := DisplayHandle())
                 handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
             cell.sent = cell.shown
+            self._edits.append((self._before_cell, cell))
             self._redraw(in_cell=True)
 
     def shows_offer(self, name: str) -> bool:
@@ -147,7 +158,22 @@ class NodeDisplays:
         """Show the run after an update of its graph."""
         with self._lock:
             self._unsynced.clear()
+            self._follow_edits()
             self._redraw(in_cell=False)
+
+    def _follow_edits(self) -> None:
+        """Let the latest cell show how nodes without a cell of this update act now, also if it only sets a prompt."""
+        edits, self._edits = self._edits, []
+        if not edits or not in_kernel():
+            return
+        with_nodes = [cell for _, cell in edits if cell.areas]
+        shown = {name for cell in with_nodes for area in cell.areas for name in area.names}
+        before, cell = edits[0][0], edits[-1][1]
+        area = with_nodes[-1].areas[0] if with_nodes else _Area([], self._cell_began, cell, CellActions())
+        area.actions.follow_edit(before, self._graph.view, without=shown)
+        if not with_nodes and area.actions.others:
+            cell.areas.append(area)
+            self._plain_edits.append(area)
 
     def stop(self) -> None:
         """Show the run a last time."""
@@ -191,6 +217,7 @@ class NodeDisplays:
         view = self._graph.view
         repeat = in_cell and self._is_headless()  # nbclient drops the updates that arrive between two cells
         areas = dict.fromkeys(area for _, area in self._areas.values())
+        areas.update(dict.fromkeys(self._plain_edits))
         for area in areas:
             area.shown = _filled(self._bundles(view, area), len(area.shown))
         for cell in dict.fromkeys(area.cell for area in areas):
@@ -214,6 +241,8 @@ class NodeDisplays:
 
     def _bundles(self, view: RunView, area: _Area) -> list[Bundle]:
         """Return the line of an area, and the outputs after it."""
+        if not area.names:
+            return [area.actions.bundle(view) or EMPTY]
         if len(area.names) > 1 or not in_kernel():  # a terminal cannot replace what it has shown
             return [state_lines(self._summary(view, name, area.since) for name in area.names)]
         graph, name = self._graph, area.names[0]
@@ -227,10 +256,12 @@ class NodeDisplays:
         if rec is None:
             area.outputs = source, []
         elif source != area.outputs[0]:
+            area.dry_run = dry_run_lines(view, name)
             is_in_table = rec.items.total and not rec.set_by and not hides_result(view, name)
             css_class = table.hides if table is not None and is_in_table else ""
             area.outputs = source, outputs_of(view, name, feed, graph.read, graph.owner, css_class=css_class)
-        line = state_lines([(mark, name, words)])
+        top = [state_lines([(mark, name, words)]), area.actions.bundle(view), area.dry_run]
+        line = joined(list(filter(None, top)))
         buttons, cards, offer = self._buttons(view, area), self._cards(view, area), self._offer(view, area)
         if table is None:
             return [line, *buttons, *cards, *offer, *area.outputs[1]]

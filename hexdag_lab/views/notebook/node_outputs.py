@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
+from ...core.machine.explain.dry_runs import DRY_RUN, dry_run_note
 from ...core.machine.history import code_from_cells
 from ...core.machine.model_calls.cost_guard import open_holds, why_held
 from ...core.runs.run import NodeRecord, NodeState, RunStatus
@@ -31,6 +32,7 @@ MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
 _ERROR = "background:var(--jp-rendermime-error-background,#fdd);color:var(--jp-content-font-color1,#000)"
 _STATE = "color:var(--jp-ui-font-color2,#666);font-size:var(--jp-ui-font-size1,13px)"
+_DRY_RUN = "margin:4px 0;padding:2px 8px;border-left:3px solid #a56cc8;background:#a56cc824;font-size:13px"
 MAX_HEIGHT = 400  #: pixels of a report or a table
 _READABLE = "hexdag-result tex2jax_ignore mathjax_ignore"  # MathJax would take "$5 or $6" for a formula
 _LEFT_ALIGNED = "<style>div.hexdag-result table :is(td, th, caption){text-align:left}</style>"
@@ -60,6 +62,8 @@ def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
         words += f" {progress}" if rec.items.total is not None else f" · {progress}"
     if rec is not None and (rec.lost or rec.repeats):
         words += f" · {AFTER_LOSS}"
+    if view.state.dry_run:
+        words += " · dry run"
     return mark, words
 
 
@@ -106,6 +110,15 @@ def state_lines(lines: Iterable[tuple[str, str, str]]) -> Bundle:
         html.append(f"{colored} <b>{escape(name)}</b> {escape(safe_line(words))}")
     shown = f'<div class="hexdag-state tex2jax_ignore mathjax_ignore" style="{_STATE}">{"<br>".join(html)}</div>'
     return Bundle({"text/plain": "\n".join(plain), "text/html": _ONE_SCREEN + shown})
+
+
+def dry_run_lines(view: RunView, name: str) -> Bundle | None:
+    """Return what a dry run has not done in a node, and what it has done all the same."""
+    text = dry_run_note(view.state, name)
+    if not text or (text == DRY_RUN and not view.state.steps.of_node(name).marked):  # its line says enough
+        return None
+    html = f'<div class="tex2jax_ignore mathjax_ignore" style="{_DRY_RUN}">{escape(text)}</div>'
+    return Bundle({"text/plain": text, "text/html": html})
 
 
 def is_own(view: RunView, name: str, owner: str) -> bool:
@@ -212,10 +225,13 @@ def fitted(bundles: list[Bundle], places: int) -> list[Bundle]:
     for place in reversed(range(len(groups) - 2)):
         if len(groups) > places and _html(groups[place][0]) and _html(groups[place + 1][0]):
             groups[place : place + 2] = [groups[place] + groups[place + 1]]
-    return [group[0] if len(group) == 1 else _joined(group) for group in groups]
+    return [joined(group) for group in groups]
 
 
-def _joined(group: list[Bundle]) -> Bundle:
+def joined(group: list[Bundle]) -> Bundle:
+    """Return some outputs as one."""
+    if len(group) == 1:
+        return group[0]
     text = "\n".join(str(bundle.data.get("text/plain", "")) for bundle in group)
     return Bundle({"text/plain": text, "text/html": "".join(f"<div>{_html(bundle)}</div>" for bundle in group)})
 

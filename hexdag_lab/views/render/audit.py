@@ -12,6 +12,7 @@ from rich.console import Group
 from rich.text import Text
 
 from ...core.base.wording import counted
+from ...core.machine.explain.dry_runs import marked
 from ..model.wording import clean
 from .terminal import diff
 
@@ -51,6 +52,8 @@ def as_json(report: Any) -> str:
         "outcomes": {id_: outcome._asdict() for id_, outcome in report.outcomes.items()},
         "findings": [finding._asdict() for finding in report.findings], "notes": list(report.notes),
     }  # fmt: skip
+    if report.dry_run:
+        data["dry_run"] = True
     if report.file_changes:
         data["file_changes"] = [change._asdict() for change in report.file_changes]
     if report.studies:
@@ -69,7 +72,7 @@ def _outcome(report: Any, proposal: str) -> str:
 
 def _verdict(report: Any) -> str:
     count = len(report.findings)
-    size = f"{report.run}: {counted(report.rows, 'row')} in {counted(report.links, 'commit')}"
+    size = f"{marked(report.run, report.dry_run)}: {counted(report.rows, 'row')} in {counted(report.links, 'commit')}"
     size += "".join(f", study {study.run}: {counted(study.rows, 'row')}" for study in report.studies)
     if count:
         return f"{size}; {counted(count, 'finding')}"

@@ -19,6 +19,7 @@ from typing import Any
 from ...core.base.safe_text import visible
 from ...core.machine.events import AnyEvent, ProposalMade
 from ...core.machine.evolve import evolve
+from ...core.machine.explain.dry_runs import dry_run_note, status_text
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
@@ -104,7 +105,7 @@ def report(
         "work": tables.work(state),
         "sources": list(diffs.sources),
     }
-    title = f"{state.run}: {state.status.value}, v{state.version}"
+    title = f"{state.run}: {status_text(state)}, v{state.version}"
     room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(title, data).encode()))
     return _page(title, data | {"previews": [] if results is None else results.within(room)})
 
@@ -184,6 +185,8 @@ def _frames(
             continue
         messages = stream.update(state) if frames else stream.hello(state)
         head = models.header(state)._asdict() | {"word": run_panel.WORDS[state.status]}
+        if state.dry_run:
+            head["dry_run"] = dry_run_note(state)
         if state.ledger.totals.calls:
             head["spent"] = money_line(state)
         frame: dict[str, Any] = {"seq": event.seq, "at": event.at, "graph": messages, "head": head}

@@ -7,6 +7,7 @@ from html import escape
 
 from ...core.base.wording import counted, shortened
 from ...core.dag.dag import Dag
+from ...core.machine.explain.dry_runs import status_text
 from ...core.machine.state import RunState
 from ...core.runs.model_calls import CallTotals
 from ...core.runs.run import NodeRecord, NodeState
@@ -42,7 +43,9 @@ def run_svg(state: RunState) -> str:
     calls = totals_by_node(state)
     with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)})
     bars = [_progress(state.nodes[name], calls.get(name), drawn.places[name]) for name in with_progress]
-    return _svg(drawn.places, nodes, edges, f"run {state.run}: {state.status}, v{state.version}", bars)
+    if state.dry_run:
+        bars.append(f'<text x="2" y="{MARGIN - 7}" fill="#a56cc8" font-size="11" font-weight="bold">Dry run</text>')
+    return _svg(drawn.places, nodes, edges, f"run {state.run}: {status_text(state)}, v{state.version}", bars)
 
 
 def dag_svg(dag: Dag) -> str:

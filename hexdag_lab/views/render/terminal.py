@@ -26,6 +26,7 @@ from ...core.base.word_diff import LONG_LINE, marked_lines
 from ...core.base.wording import dots_more, duration
 from ...core.evidence.finding import Reader
 from ...core.evidence.text import verdict_line
+from ...core.machine.explain.dry_runs import status_text
 from ...core.machine.explain.turns import thinking_agents, troubles
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
@@ -190,7 +191,7 @@ def header(state: RunState) -> Text:
     parts += [f"about {duration(left)} left"] if left is not None and left >= 1 else []
     parts += ["workers are starting"] if not state.slots and not state.resting else []
     return Text.assemble(
-        (h.run, "bold"), "  ", (h.status, "bold"), "  " + " · ".join(parts), overflow="ellipsis", no_wrap=True
+        (h.run, "bold"), "  ", (status_text(state), "bold"), "  " + " · ".join(parts), overflow="ellipsis", no_wrap=True
     )
 
 

@@ -9,13 +9,16 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, Refused, StoreUnavailable, UnknownNode
 from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.code.display.text_diff import TextDiff
+from ...core.machine.explain.dry_runs import DRY_RUN, marked
 from ...core.machine.state import RunState
 from ...core.runs.run import RunStatus
 from ...core.runs.worker import WorkerState
 from ...core.votes.agent import Role
 from ...lab import Lab, Run, SharedDraft
 from ...lab.run_index import GOING_ON, RunRow
+from ...runtime.publish.results_shown import Comparison
 from ..model import drafts, tables, tally
+from ..model.changed_actions import changed_actions
 from ..model.changed_items import ChangedItemLists
 from ..model.decision import calls_decision, decided, decision, expired, latest_of
 from ..model.evidence import evidence_data
@@ -128,6 +131,8 @@ class LabPages:
             "one": one, "two": two, "error": "", "names": list(found.names),
             "params": [change.as_data() for change in found.settings],
             "metrics": [change.as_data() for change in found.metrics],
+            "actions": [changed_actions(changes) for changes in found.action_changes.values()] if old != new else [],
+            "dry_run": _dry_sides(found),
             "items": self._changed_items.of(found.item_changes),
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
@@ -257,10 +262,17 @@ class RunList:
         if status is RunStatus.RUNNING and not only_waits and not row.led:
             word = "Interrupted"
         return {
-            "id": row.id, "status": status.value, "word": word, "version": row.version,
+            "id": row.id, "status": status.value, "word": marked(word, row.dry_run), "version": row.version,
             "orphaned": row.status in GOING_ON and not row.led, "nodes": row.nodes, "by": row.by,
             "started": row.started, "facts": known.facts if known else None,
         }  # fmt: skip
+
+
+def _dry_sides(found: Comparison) -> str:
+    dry = [name for name, is_dry in zip(found.names, found.dry_runs, strict=True) if is_dry]
+    if len(dry) == 1:
+        return f"{dry[0]} is a dry run: its actions are only listed."
+    return DRY_RUN if dry else ""
 
 
 def _has_study(facts: RunFacts | None) -> bool:

@@ -9,6 +9,7 @@ from functools import cached_property, partial
 from typing import Any, cast
 
 from ...core.base.errors import HexdagError
+from ...core.machine.explain.dry_runs import dry_run_note
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...lab import Lab, Run
@@ -30,6 +31,7 @@ class RunPart(ABC):
     """A screen that follows a run from the page's hello to its goodbye. `send` gets its messages."""
 
     has_graph = False
+    needs_dry_run_note = False  # its own parts do not say so
 
     def __init__(self, lab: Lab, run: Run, send: SendToPage) -> None:
         self._lab, self._send = lab, send
@@ -103,6 +105,8 @@ class RunPart(ABC):
         if (screen := self._screen) is None:
             return
         parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": str(self.updates.broken or "")}
+        if self.needs_dry_run_note and (note := dry_run_note(screen.run.feed.state)):
+            parts["me"]["warning"] = note
         try:
             parts.update(self._parts(screen))
         except HexdagError as error:
@@ -126,6 +130,8 @@ class WavesPart(RunPart):
 class NodeResultPart(RunPart):
     """One node. It may be one that a later version adds."""
 
+    needs_dry_run_note = True
+
     def _parts(self, screen: RunScreen) -> ShownParts:
         screen.node, screen.tab = self._asked.get("node", ""), self._asked.get("tab", "Result")
         screen.items = checked_query(self._asked.get("items", screen.items))
@@ -137,6 +143,8 @@ class NodeResultPart(RunPart):
 
 class CallsPart(RunPart):
     """The calls of a node, or without one those of the whole run."""
+
+    needs_dry_run_note = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         screen.node = self._asked.get("node", "")

@@ -20,6 +20,8 @@ StepEvent = (
 def about_step(event: StepEvent) -> str:
     """Return an event in one line; empty for the many that only `run.steps` shows."""
     match event:
+        case ev.StepReached() if event.step.kind == "refused":
+            return f"the dry run has refused a request of {event.node}"
         case ev.StepReached(state="running") if event.step.correction is not None:
             return f"{event.node} runs {event.step.name} as {event.step.correction.by} has corrected it"
         case ev.StepReached(state="done") if event.step.kind == "action" and event.request:

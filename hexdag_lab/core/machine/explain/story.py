@@ -19,6 +19,7 @@ from ...runs.region import clock
 from .. import events as ev
 from ..proposals.tool_voters import visible_to
 from ..state import RunState
+from .dry_runs import marked
 from .step_story import StepEvent, about_step
 from .turns import about_turn
 
@@ -148,7 +149,7 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
 def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
     match event:
         case ev.RunStarted():
-            return f"run {event.run} started by {event.by}"
+            return f"run {marked(event.run, event.dry_run)} started by {event.by}"
         case ev.RunAttached():
             lost = "; its result was not kept" if node in event.again else ""
             return f"another controller resumes the run{lost}"

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from ....core.base.errors import HexdagError, SchemaError
+from ....core.machine.explain import dry_runs
 from ....core.machine.state import RunState
 from ....core.runs.run import NodeRecord, NodeState
 from ....core.runs.value import DATA_CODECS, Kept
@@ -80,7 +81,7 @@ class ConversationReader:
             turns = [replace(turn, notes=["edited"]) if turn.step_id == edited else turn for turn in turns]
         result, error = self._outcome(view, key, passes.positions)
         return RecordedConversation(
-            title=node if key is None else f"Item {key} of {node}",
+            title=dry_runs.marked(node if key is None else f"Item {key} of {node}", self.state.dry_run),
             turns=turns,
             totals=self._transcript.totals,
             notes=self._notes(),
@@ -139,7 +140,9 @@ class ConversationReader:
         # The reason why a text cannot be read names its blob, so one of each kind is enough.
         reasons = {step.why_no_text.partition(":")[0]: step.why_no_text for step in self.steps if step.why_no_text}
         notes = [f"Some text is not shown: {why}" for why in reasons.values()]
-        if self._trial and self.state.trials[self._trial].nodes[self._node].used_dry_run:
+        if self.state.dry_run:
+            notes.append(dry_runs.DRY_RUN)
+        elif self._trial and self.state.trials[self._trial].nodes[self._node].used_dry_run:
             notes.append(DRY_RUN)
         if not self.steps and self._record.reuse.origin:
             notes.append(f"Its result was reused from {self._record.reuse.origin}.")

@@ -288,7 +288,13 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     if step.approved_by:
         verb = "answered" if step.kind == "question" else "approved"
         turn.notes.append(f"{verb} by {', '.join(step.approved_by)}")
-    if step.replayed:
+    if step.is_planned:
+        turn.notes.append("planned, not run")
+        if step.needs_vote:
+            turn.notes.append("would need a vote")
+    elif step.is_refused:
+        turn.notes.append("refused in this dry run")
+    elif step.replayed:
         turn.notes.append("replayed")
 
 

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { ItemField } from "../messages.d.ts";
+import { WordDiff } from "../text/word_diff.tsx";
 
 export function Change({ text, before }: { text: string; before: string | null | undefined }) {
   if (before === null || before === undefined) return <span>{text}</span>;
@@ -32,13 +33,13 @@ export function Fields({ of, most = MAX_CHARACTERS }: { of: ItemField[]; most?: 
 
 function Field({ name, text, before, most }: ItemField & { most: number }) {
   const [isWhole, setWhole] = useState(false);
-  const short = { text: folded(text, most), before: before && folded(before, most) };
-  const isLong = short.text !== text || short.before !== before;
+  const short = folded(text, most);
+  const isLong = before === null && short !== text; // a fold could hide the changed words
   return (
     <>
       {name && <span class="dim">{name}</span>}
       <div class={name ? "" : "unnamed"}>
-        <Change {...(isWhole ? { text, before } : short)} />{" "}
+        {before === null ? <span>{isWhole ? text : short}</span> : <WordDiff before={before} after={text} />}{" "}
         {isLong && (
           <button type="button" class="link" aria-expanded={isWhole} onClick={() => setWhole(!isWhole)}>
             {isWhole ? "Show less" : "Show all"}

@@ -145,6 +145,9 @@ function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
       <th scope="row" class="key" title={row.key}>
         <StateSign state={row.state} /> {row.key}
       </th>
+      {of("change").map(({ id }) => (
+        <td class={id === "refused" ? "warn" : ""}>{row.cells[id]}</td>
+      ))}
       {of("item").map(cell)}
       {hasResult || results.length === 0 ? (
         results.map(cell)

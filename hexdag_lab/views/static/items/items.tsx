@@ -6,6 +6,7 @@ import type { ItemQuery, ItemTablePage, OpenedItem, ShownParts } from "../messag
 import { count, Pager } from "../node/pager.tsx";
 import type { Go } from "../pages/actions.d.ts";
 import { Failure } from "../workbench/parts.js";
+import { ActionOfItem, ActionSummary } from "./changed_actions.tsx";
 import { Fields } from "./fields.tsx";
 import { type Ask, Grid, tableOf } from "./grid.tsx";
 import { STATES, StateSign } from "./states.tsx";
@@ -46,6 +47,8 @@ function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts
   const oldVersions = new Set(page.rows.flatMap((row) => (row.old_version ? [`v${row.old_version}`] : [])));
   return (
     <div class="item-table" ref={box} onKeyDown={closeOnEscape}>
+      {page.dry_run && <p class="dry-run">{page.dry_run}</p>}
+      {page.actions && <ActionSummary of={page.actions} />}
       <Toolbar {...props} csv={parts.items_csv} />
       {page.notes.map((note) => (
         <p class="warn">{note}</p>
@@ -86,6 +89,12 @@ function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; clos
           Close
         </button>
       </div>
+      {of.warnings.map((warning) => (
+        <p class="warn">{warning}</p>
+      ))}
+      {of.actions.map((action) => (
+        <ActionOfItem {...action} />
+      ))}
       <Fields of={of.item} most={of.has_steps ? MAX_BEGINNING : undefined} />
       {of.failure && <Failure {...of.failure} />}
       {of.result.length > 0 && <h4>{of.old ? `Old result, from v${of.old.version}` : heading}</h4>}

@@ -60,7 +60,7 @@ function Search({ query, ask }: GridProps) {
   );
 }
 
-function Filters({ page: { states, changed }, query, ask }: GridProps) {
+function Filters({ page: { states, changed, filters }, query, ask }: GridProps) {
   const chosen = query.only ?? "";
   const all = Object.values(states).reduce((sum, some) => sum + some, 0);
   const chip = (only: string, text: string) => (
@@ -79,6 +79,7 @@ function Filters({ page: { states, changed }, query, ask }: GridProps) {
   return (
     <>
       {chip("", `All ${count(all)}`)}
+      {Object.entries(filters).map(([only, label]) => chip(only, label))}
       {offered.map(([state, { word }]) => chip(state, `${word} ${count(states[state] ?? 0)}`))}
       {changed && chip("changed", `Changed since v${changed.version}${changes}`)}
       {changed && changed.versions.length > 1 && chosen === "changed" && (

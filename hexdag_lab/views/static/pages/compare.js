@@ -3,6 +3,7 @@
 import { html } from "htm/preact";
 import { Internals } from "../file/internals.tsx";
 import { ChangedItemList } from "../items/changed.tsx";
+import { ChangedActionList } from "../items/changed_actions.tsx";
 import { Evidence } from "../review/evidence.tsx";
 import { Changes } from "../review/facts.tsx";
 import { Preview } from "../node/preview.tsx";
@@ -13,7 +14,7 @@ import { Sheet } from "../table/sheet.tsx";
 import { PassCost, SideBySide } from "./versions.js";
 
 /** @import { VersionPair } from "./versions.js" */
-/** @import { ChangedItems, EvidenceData } from "../messages.d.ts" */
+/** @import { ChangedActions, ChangedItems, EvidenceData } from "../messages.d.ts" */
 /** @import { Go } from "./actions" */
 /** @typedef {{ node: string, name: string, before: unknown, after: unknown }} Change */
 /** @typedef {{ kind: string, metrics: object, curves: object }} Result */
@@ -24,6 +25,8 @@ import { PassCost, SideBySide } from "./versions.js";
  * @property {Change[]} params
  * @property {{ node: string, shown: Result[] }[]} previews
  * @property {ChangedItems[]} items
+ * @property {ChangedActions[]} actions
+ * @property {string} dry_run
  * @property {string[]} graph
  * @property {string} cost
  * @property {EvidenceData | null} [evidence]
@@ -85,12 +88,18 @@ function Results({ node, shown, names }) {
 function Found({ data }) {
   const { one, two, names, metrics, params, items, previews, graph, picture, diff, cost, evidence, is_of_file } = data;
   const hasDiff = Boolean(diff?.source?.length || diff?.unseen.length);
-  if (!hasDiff && !cost && [metrics, params, graph, previews, items].every((found) => found.length === 0)) {
+  if (
+    !hasDiff &&
+    !cost &&
+    [metrics, params, graph, previews, items, data.actions].every((found) => found.length === 0)
+  ) {
     return html`<${Empty}>${one === two ? "Choose two versions or runs." : "They do not differ."}<//>`;
   }
   const listed = items.filter(({ rows }) => rows.some((row) => row.fields.length)).map(({ node }) => node);
   const results = previews.filter((each) => each.shown.some(isVisible) && !listed.includes(each.node));
   const values = [
+    data.dry_run && html`<p class="dry-run">${data.dry_run}</p>`,
+    data.actions.map((each) => html`<${ChangedActionList} key=${each.node} of=${each} />`),
     evidence && html`<div class="hx-part"><${Evidence} of=${evidence} /></div>`,
     !evidence?.card.passes?.cost && html`<${PassCost} text=${cost} />`,
     html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,

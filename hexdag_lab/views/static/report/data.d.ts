@@ -14,7 +14,12 @@ export interface Frame {
   seq: number;
   at: number;
   graph: (GraphMessage | DeltaMessage)[];
-  head: Pick<ListedRun, "status" | "word" | "version" | "nodes"> & { done: number; running: number; spent?: string };
+  head: Pick<ListedRun, "status" | "word" | "version" | "nodes"> & {
+    done: number;
+    running: number;
+    spent?: string;
+    dry_run?: string;
+  };
   /** Indices into `History.cards`. */
   cards?: number[];
   /** For each node, an index into `previews`, or null if it has lost its result. */

@@ -115,7 +115,7 @@ function Run({ history }) {
       <span class="dim">v${head.version}</span>
       <${Status} ...${head} />
       <span>${head.done} of ${head.nodes} done${head.running > 0 && ` · ${head.running} running`}</span>
-      ${head.spent && html`<span>${head.spent}</span>`}
+      ${head.spent && html`<span>${head.spent}</span>`} ${head.dry_run && html`<p class="dry-run">${head.dry_run}</p>`}
     </header>
     <${Slider} frame=${frame} number=${number} last=${last} show=${show} />
     <div class="columns">

@@ -133,6 +133,7 @@ export function Header({ run, nav, me, bench }) {
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
     ${said && html`<span role="status" class="bad">${said}</span>`}
+    ${run.dry_run && html`<p class="dry-run">${run.dry_run}</p>`}
     <${GoalAndTroubles} goal=${run.goal} troubles=${run.troubles} /></header>`;
 }
 

@@ -1,0 +1,86 @@
+"""The words with which screens and exports mark a dry run, and with which an ordinary run points to one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+
+from ...base.canon import hash_of
+from ...base.safe_text import safe_line
+from ...base.wording import counted, first_few
+from ...runs.run import SETTLED
+from ...runs.surroundings import RunNotice
+from ...runs.value import Kept
+from .. import events as ev
+from ..state import RunState
+from ..steps.unmarked_tools import MAX_NAMED
+
+MAX_REQUESTS = 2  #: in a sentence
+DRY_RUN = "Dry run: actions are only listed."
+USE_A_DRY_RUN = "To try edits without acting, start a new run with dry_run=True (in a terminal, --dry-run)"
+
+
+def marked(text: str, is_dry_run: object) -> str:
+    """Return a status or a name, as in "SUCCEEDED (dry run)"."""
+    return f"{text} (dry run)" if is_dry_run else text
+
+
+def status_text(state: RunState) -> str:
+    return marked(state.status.value, state.dry_run)
+
+
+def dry_run_note(state: RunState, node: str = "") -> str:
+    """Say that a run is dry, and what it or one node does all the same. Empty for an ordinary run."""
+    if state.dry_run is None:
+        return ""
+    sentences = [DRY_RUN]
+    nodes = [name for name in state.steps.nodes if name in state.dag and node in ("", name)]
+    if unmarked := sorted({tool for name in nodes for tool in state.steps.of_node(name).unmarked}):
+        sentences.append(f"Tools without @hx.tool really run: {first_few(unmarked, MAX_NAMED)}.")
+    if state.dry_run.allow:
+        sentences.append(f"Requests to {first_few(state.dry_run.allow, MAX_NAMED)} are really sent.")
+    if refused := _refused_requests(state, {name for name in nodes if state.nodes[name].state in SETTLED}):
+        sentences.append(
+            f"It has refused {counted(len(refused), 'request')}: {first_few(sorted(set(refused)), MAX_REQUESTS)}."
+        )
+    return safe_line(" ".join(sentences))
+
+
+def _refused_requests(state: RunState, nodes: Collection[str]) -> list[str]:
+    """Return those of the latest passes. Code may have caught the error, and then nothing else tells of it."""
+    found = []
+    for entry in state.steps.entries.values() if nodes else ():
+        if entry.intent.kind != "refused" or entry.node not in nodes:
+            continue
+        rec = state.nodes[entry.node]
+        is_latest = entry.pass_id == state.steps.scope(entry.node, entry.intent.place.scope).pass_id
+        if is_latest and entry.pass_id[0] >= (rec.items.since or rec.fence):
+            found.append(entry.intent.name)
+    return found
+
+
+def inputs_digest(inputs: Mapping[str, Kept]) -> str:
+    return hash_of([[name, inputs[name].sha256] for name in sorted(inputs)]).hex()
+
+
+def repeat_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunNotice]:
+    """Yield a notice if an edit restarts a node that has acted, or if an action equals one of an earlier run."""
+    steps = state.steps
+    if state.dry_run or state.study is not None or not (steps.actors or steps.earlier_actions):
+        return
+    for event in events:
+        if isinstance(event, ev.VersionCommitted) and (again := _restarted_actors(state, event)):
+            text = (
+                f"this edit runs {first_few(again, MAX_NAMED)} again, and an action that differs may act a second time"
+            )
+            yield RunNotice(f"{state.run} acts after an edit", f"{text}. {USE_A_DRY_RUN}")
+        elif isinstance(event, ev.StepReached) and event.step.kind == "action" and not event.replays:
+            earlier = steps.earlier_actions.get(event.step.digest)
+            if earlier:
+                text = f"{event.node} repeats a call of {event.step.name} that has already run in {earlier}"
+                yield RunNotice(f"{state.run} repeats actions", safe_line(f"{text}. {USE_A_DRY_RUN}"))
+
+
+def _restarted_actors(state: RunState, event: ev.VersionCommitted) -> list[str]:
+    edited = {name for name in event.changeset.changed if name in state.dag}
+    affected = edited | state.dag.below(*edited)
+    return sorted(name for name in affected if name in state.steps.actors and not state.nodes[name].passed)
