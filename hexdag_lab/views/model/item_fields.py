@@ -6,7 +6,6 @@ from itertools import islice
 from typing import Any
 
 from ...core.base.safe_text import safe
-from ...core.base.secrets import masked_text
 from ...core.base.wording import counted
 from ...runtime.publish.item_cells import ABSENT, CellPath, leaves, whole_text
 from ...runtime.publish.item_changes import first_difference, is_same
@@ -15,7 +14,6 @@ from . import wording
 from .item_data import ItemField
 
 MAX_CELL = 160  #: characters of a value in a table
-MAX_MASKED = 5000  #: characters that are searched for secrets, far more than a preview shows
 MAX_FIELDS = 500  #: of an item or a result
 MAX_OPENED = 200_000  #: characters of all fields of an opened value
 CONTEXT = 12  #: characters before the first difference of two texts
@@ -28,16 +26,10 @@ def field_name(path: CellPath) -> str:
 
 
 def cell_text(value: Any) -> str:
-    return wording.clean(_uncut_cell_text(value), MAX_CELL)
+    return wording.clean(uncut_cell_text(value), MAX_CELL)
 
 
-def preview_line(value: Any) -> str:
-    """Return the text of a cell with its secrets masked, as they are in the arguments of a call."""
-    text = _uncut_cell_text(value)[:MAX_MASKED]
-    return wording.clean(masked_text(text), MAX_CELL)
-
-
-def _uncut_cell_text(value: Any) -> str:
+def uncut_cell_text(value: Any) -> str:
     if _is_chat(value):  # they all begin with the same system prompt
         last = value[-1].get("content", value[-1])
         value = f"{counted(len(value), 'message')}, last: {whole_text(last)}"

@@ -154,8 +154,10 @@ class DoVoteAll(_Do):
 
     act: Literal["vote_all"]
     proposals: list[tuple[str, str]]
-    choice: NotRequired[Literal["approve", "reject", "request_changes", "abstain"]]  # by default "approve"
+    choice: NotRequired[Literal["approve", "reject", "request_changes", "abstain", "it was done"]]  # default: "approve"
     reason: NotRequired[str]
+    edits: NotRequired[dict[str, str]]  # for one call, its corrected arguments as they were typed
+    for_all: NotRequired[bool]  # whether "it was done" covers all reworded calls of the tool
 
 
 class DoTry(_Do):
@@ -185,6 +187,7 @@ class DoAnswer(_Do):
     value: str
     seen: int
     result: NotRequired[str]  # with "it was done", what the tool is to return: JSON, or else text
+    others: NotRequired[list[tuple[str, int]]]  # more questions that get this answer, each with its `seen`
 
 
 class DoEdit(_Do):

@@ -9,9 +9,12 @@ from ...core.base.safe_text import visible
 from ...core.base.wording import duration
 from ...core.machine.questions.questions import may_answer, text_for
 from ...core.machine.state import RunState
+from ...core.machine.steps.record import StepEntry
 from ...core.runs.question import WAS_DONE, Question
 from . import wording
-from .tool_calls import item_name
+from .call_fields import argument_data, injected_fields
+from .tool_calls import MAX_NAME, MAX_ROWS, item_name
+from .tool_data import DoubtedCall
 
 
 class QuestionCard(NamedTuple):
@@ -67,13 +70,45 @@ def question_card(state: RunState, question: Question, viewer: str = "") -> Ques
 
 def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
     """The open questions of a run as plain data. `barred` says why the viewer cannot answer one."""
-    cards = [question_card(state, question, viewer) for question in state.open_questions()]
     why = (
         "You cannot answer, because the question is not addressed to you."
         if viewer
         else wording.NOT_SIGNED_IN.format("answer")
     )
-    return [card._asdict() | {"barred": "" if card.may_answer else why} for card in cards]
+    waiting: dict[str, list[StepEntry]] = {}
+    for step, request in state.steps.waits.items():
+        waiting.setdefault(request, []).append(state.steps.entries[step])
+    found = []
+    for question in state.open_questions():
+        card = question_card(state, question, viewer)
+        doubt = _doubt_data(question, waiting.get(question.id, []), may_read=card.may_answer)
+        key = f"{question.id} {question.number}"
+        if question.ask.cause and doubt["calls"]:
+            key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
+        barred = "" if card.may_answer else why
+        found.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred})
+    return found
+
+
+def _doubt_data(question: Question, steps: list[StepEntry], *, may_read: bool) -> dict[str, Any]:
+    """The calls that wait for an answer to "was it done?". Other questions have none."""
+    ask = question.ask
+    steps = sorted(steps, key=lambda step: step.seq) if ask.takes_result else []
+    calls = [_doubted_call(step, question.at, may_read=may_read) for step in steps[:MAX_ROWS]]
+    doubt = f"{ask.doubt}." if ask.doubt else ask.text  # earlier releases have recorded only the whole text
+    return {"doubt": visible(doubt), "covers_all": ask.covers_all, "calls": calls, "more": len(steps) - len(calls)}
+
+
+def _doubted_call(step: StepEntry, at: float, *, may_read: bool) -> DoubtedCall:
+    intent = step.intent
+    return {
+        "id": step.id,
+        "tool": wording.clean(intent.name, MAX_NAME),
+        "item": item_name(intent.place.item),
+        "arguments": argument_data(intent.arguments) if may_read else None,
+        "injected": injected_fields(intent.injected) if may_read else [],
+        "at": at,
+    }
 
 
 def typed_result(text: str) -> Any:

@@ -9,16 +9,20 @@ from typing import Any
 
 from ...core.base.safe_text import visible
 from ...core.machine import events as ev
+from ...core.machine.explain.influence import Influence, influence_of
 from ...core.machine.explain.needed import needed_for
+from ...core.machine.proposals.call_ballots import why_not_editable, why_not_for_all
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.proposals.tool_voters import is_left_to_agents, visible_to
 from ...core.machine.proposals.tool_votes import approvers
 from ...core.machine.state import RunState
+from ...core.proposals.corrections import editable_arguments
 from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.proposals.tool_call import ProposedCall
 from ...core.votes.ballot import OBJECTIONS
 from ...core.votes.policies.people import OwnerDecides, deadline_of
 from ...core.votes.policies.presets import solo
+from .call_fields import argument_data, injected_fields
 from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean
 
@@ -49,7 +53,7 @@ def shown_to(state: RunState, proposal: Proposal, viewer: str) -> Proposal:
     if call.arguments and not _is_private(state, proposal):
         return proposal
     hidden = replace(call.without_text(), item=None)
-    ballots = tuple(replace(ballot, reason="") for ballot in proposal.ballots)
+    ballots = tuple(ballot.without_text() for ballot in proposal.ballots)
     return replace(proposal, call=hidden, ballots=ballots, why="")
 
 
@@ -103,7 +107,13 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         "rows": rows,
         "more": len(proposals) - len(rows),
         "trust": trust_line(state, proposals),
+        "reworded": [one.id for one in proposals if _is_reworded(one) and why_not_for_all(state, one, viewer) is None],
     }
+
+
+def _is_reworded(proposal: Proposal) -> bool:
+    earlier = call_of(proposal).earlier
+    return not proposal.terminal and earlier is not None and earlier.is_reworded
 
 
 def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
@@ -134,9 +144,11 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
         CallVote(voter=clean(one.voter, MAX_NAME), choice=one.choice.value, reason=clean(one.reason, MAX_REASON))
         for one in proposal.seen_by(viewer, policy)
     ]
-    arguments = None
-    if call.arguments:
-        arguments = [_argument(name, value) for name, value in json.loads(call.arguments).items()]
+    influence = None
+    why_no_edit = "You cannot vote on this call."
+    if not proposal.terminal and may_vote(state, proposal, viewer):
+        influence = influence_of(state, proposal, viewer)
+        why_no_edit = visible(str(why_not_editable(state, proposal, viewer) or ""))
     why_person = call.needs_person if electorate is None else electorate.needs_person
     warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
     if call.earlier_run:
@@ -144,29 +156,31 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
     return {
         "id": proposal.id,
         "item": item_name(call.item),
-        "arguments": arguments,
+        "arguments": _arguments(proposal, may_edit=not why_no_edit),
+        "injected": injected_fields(call.injected),
+        "at": proposal.at,
         "why_person": ". ".join(warnings),
         "done_before": [visible(line) for line in call.done_before],
         "votes": votes,
-        "status": _status(state, proposal, viewer),
+        "status": _outcome(proposal) if proposal.terminal else _wait(state, proposal, viewer, influence),
         "deadline": None if electorate is None or proposal.terminal else deadline_of(policy, electorate),
         "barred": _barred(state, proposal, viewer),
         "has_voted": viewer in proposal.cast(),
-        "advice": _advice(state, proposal, viewer),
+        "advice": _advice(state, proposal, viewer) if influence == "advice" else "",
+        "is_repeat": call.earlier is not None and not proposal.terminal,
+        "why_no_edit": why_no_edit,
     }
 
 
-def _argument(name: str, value: Any) -> ArgumentData:
-    text = value if _needs_no_quotes(value) else json.dumps(value, ensure_ascii=False)
-    lines = map(visible, text.split("\n"))
-    return {"name": visible(name), "text": "\n".join(lines), "is_number": type(value) in (int, float)}
-
-
-def _needs_no_quotes(value: object) -> bool:
-    """The text "false" must not pass for the value, and blanks at the ends must show."""
-    if not isinstance(value, str) or value.lower() in ("", "true", "false", "null"):
-        return False
-    return value == value.strip(" \t") and value[0] not in '"[{\n'
+def _arguments(proposal: Proposal, *, may_edit: bool) -> list[ArgumentData] | None:
+    call = call_of(proposal)
+    if call.arguments and proposal.correction is not None:
+        return argument_data(proposal.correction.applied_to(call.arguments), before=call.arguments)
+    before = ""
+    if call.earlier is not None and proposal.state is not ProposalState.APPLIED:  # it would pass for a correction
+        before = call.earlier.arguments
+    editable = editable_arguments(call) if may_edit else {}
+    return argument_data(call.arguments, before=before, editable=editable)
 
 
 def argument_lines(call: ProposedCall) -> list[str]:
@@ -185,10 +199,20 @@ def item_data(item: object) -> int | str | None:
     return item if isinstance(item, int | str | None) else str(item)
 
 
-def _status(state: RunState, proposal: Proposal, viewer: str) -> str:
-    if not proposal.terminal:
-        needed = needed_for(state, proposal, viewer)
-        return f"Waits for {needed.words()}" if needed.names and viewer not in needed.names else ""
+def _wait(state: RunState, proposal: Proposal, viewer: str, influence: Influence | None) -> str:
+    needed = needed_for(state, proposal, viewer)
+    if viewer not in needed.names:
+        return f"Waits for {needed.words()}" if needed.names else ""
+    if influence == "decides" or proposal.sealed_to(viewer, state.policy_for(proposal)):
+        return ""
+    return "Needs other votes besides yours"
+
+
+def _outcome(proposal: Proposal) -> str:
+    if proposal.was_done:
+        return clean(f"Marked as done by {proposal.decided_by}", MAX_REASON)
+    if proposal.correction is not None:
+        return clean(f"Corrected and approved by {proposal.correction.by}", MAX_REASON)
     if proposal.state is ProposalState.APPLIED:
         return clean(f"Approved by {', '.join(approvers(proposal))}", MAX_REASON)
     against = [ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
@@ -198,14 +222,12 @@ def _status(state: RunState, proposal: Proposal, viewer: str) -> str:
 
 
 def _advice(state: RunState, proposal: Proposal, viewer: str) -> str:
-    if proposal.terminal or viewer == state.owner or not may_vote(state, proposal, viewer):
-        return ""
-    policy = state.tools.vote_on(proposal).policy
-    if policy not in (OwnerDecides(), solo()):
-        return ""
+    needed = needed_for(state, proposal, viewer)
+    if len(needed.names) > 1:
+        return f"Your vote is advice: the decision is up to {needed.words()}."
+    text = f"Your vote is advice: only {needed.words()} decides."
     owner = clean(state.owner, MAX_NAME)
-    text = f"Your vote is advice: only {owner} decides."
-    if policy != state.tool_policy:
+    if state.tool_policy not in (OwnerDecides(), solo()):
         return text
     return (
         f"{text} To let you decide later calls, {owner} passes tool_policy=hx.HumanApproval() to lab.live or lab.start."

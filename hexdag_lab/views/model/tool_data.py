@@ -6,11 +6,25 @@ from typing_extensions import TypedDict
 
 
 class ArgumentData(TypedDict):
-    """An argument in full, with its invisible characters written out."""
+    """An argument in full, with its invisible characters written out.
+
+    Attributes:
+        before: If it differs, what was done earlier; or, after a correction, what was proposed.
+        draft: If the viewer can edit it, the text with which its field begins.
+    """
 
     name: str
     text: str
     is_number: bool
+    before: NotRequired[str]
+    draft: NotRequired[str]
+
+
+class FieldData(TypedDict):
+    """A field of an item, or of injected data. A value without fields has no `name`."""
+
+    name: str
+    text: str
 
 
 class CallVote(TypedDict):
@@ -21,27 +35,47 @@ class CallVote(TypedDict):
     reason: str
 
 
-class ToolCallRow(TypedDict):
+class CallRow(TypedDict):
     """A call of a tool, as one viewer may see it.
 
     Attributes:
-        id: That of its proposal.
+        id: That of its proposal, or else of its step.
         item: Empty outside a map.
-        item_preview: The beginning of that item, while the call waits and if screens may show it.
+        item_fields: That item, while the call waits and if screens may show it.
         arguments: Null if the viewer may not read them.
-        why_person: Why only people decide it, if the policy would not say so.
-        done_before: If it is off the record, the actions that have run before it.
-        status: Its outcome; or else whom it waits for, unless that is the viewer.
-        deadline: When the policy decides it, in unix seconds.
-        barred: Why the viewer cannot vote on it.
-        has_voted: Whether the viewer has, so that "all" leaves it out.
-        advice: Says so if the viewer's vote cannot decide it.
+        injected: What a framework hands to the tool besides them.
+        at: Since when it has waited, in unix seconds.
     """
 
     id: str
     item: str
-    item_preview: NotRequired[str]
+    item_fields: NotRequired[list[FieldData]]
     arguments: list[ArgumentData] | None
+    injected: list[FieldData]
+    at: float
+
+
+class DoubtedCall(CallRow):
+    """A call that waits for an answer to "was it done?"."""
+
+    tool: str
+
+
+class ToolCallRow(CallRow):
+    """A call that is put to the vote.
+
+    Attributes:
+        why_person: Why only people decide it, if the policy would not say so.
+        done_before: If it differs from what was done, the actions that have run before it.
+        status: Its outcome; or else whom it waits for, unless the viewer's yes decides it.
+        deadline: When the policy decides it, in unix seconds.
+        barred: Why the viewer cannot vote on it.
+        has_voted: Whether the viewer has, so that "all" leaves it out.
+        advice: Says so if the viewer's vote cannot decide it.
+        is_repeat: Whether it takes the vote "it was done".
+        why_no_edit: Why the viewer cannot correct it.
+    """
+
     why_person: str
     done_before: list[str]
     votes: list[CallVote]
@@ -50,10 +84,14 @@ class ToolCallRow(TypedDict):
     barred: str
     has_voted: bool
     advice: str
+    is_repeat: bool
+    why_no_edit: str
 
 
 class ToolCallsData(TypedDict):
-    """The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet."""
+    """The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
+
+    `reworded` has the ids of those that the viewer can settle with one "it was done"."""
 
     key: str
     node: str
@@ -61,6 +99,7 @@ class ToolCallsData(TypedDict):
     rows: list[ToolCallRow]
     more: int
     trust: str
+    reworded: list[str]
 
 
 class DecidedCallsData(TypedDict):

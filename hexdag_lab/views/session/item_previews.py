@@ -9,8 +9,8 @@ from typing import Any
 from ...core.base.errors import HexdagError
 from ...runtime.publish.run_view import RunView
 from ...runtime.publish.shown_items import ShownItems
-from ..model.item_fields import preview_line
-from ..model.tool_data import ToolCallRow
+from ..model.call_fields import field_data
+from ..model.tool_data import FieldData, ToolCallRow
 
 
 class ItemPreviews:
@@ -20,7 +20,7 @@ class ItemPreviews:
         self._maps: dict[tuple[str, str], _MapPreviews] = {}
 
     def add_to(self, cards: Iterable[Mapping[str, Any]], view_of: Callable[[str], RunView]) -> None:
-        """Give the rows of waiting calls their `item_preview`. `view_of` takes the id of a run."""
+        """Give the rows of waiting calls their `item_fields`. `view_of` takes the id of a run."""
         known = self._maps
         self._maps = {}
         for card in cards:
@@ -41,16 +41,16 @@ class _MapPreviews:
         self._node = node
         self._items: ShownItems | None = None
         self._version = 0
-        self._lines: dict[str, str] = {}  # by proposal
+        self._fields: dict[str, list[FieldData]] = {}  # by proposal
 
     def add_to(self, rows: list[ToolCallRow], view: RunView) -> None:
         if view.state.version != self._version:  # it may hide the items
             self._version = view.state.version
-            self._lines = {}
-        if missing := {row["id"] for row in rows} - self._lines.keys():  # reading goes through the whole map
+            self._fields = {}
+        if missing := {row["id"] for row in rows} - self._fields.keys():  # reading goes through the whole map
             self._read(missing, view)
         for row in rows:
-            row["item_preview"] = self._lines.get(row["id"], "")
+            row["item_fields"] = self._fields.get(row["id"], [])
 
     def _read(self, proposals: set[str], view: RunView) -> None:
         if self._node not in view.dag:
@@ -60,5 +60,5 @@ class _MapPreviews:
         else:
             self._items.update(view)
         for step in view.state.steps.waiting_in(self._node):
-            if step.request in proposals and (line := preview_line(self._items.item_of(step))):
-                self._lines[step.request] = line
+            if step.request in proposals and (fields := field_data(self._items.item_of(step))):
+                self._fields[step.request] = fields

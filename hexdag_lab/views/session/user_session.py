@@ -17,6 +17,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
 from ...core.machine.discussion.turns import repliers
+from ...core.proposals.corrections import typed_value
 from ...core.proposals.proposal import run_of
 from ...core.proposals.tool_call import unread_call
 from ...core.replica.conflicts import Resolution
@@ -115,6 +116,8 @@ class UserSession:
         most_lost: float | None = None,
         *,
         in_bulk: bool = False,
+        arguments: Mapping[str, Any] | None = None,
+        for_all: bool = False,
     ) -> str:
         """Cast a ballot on the proposal in the state that the user has seen. `most_lost`: the seconds of work that may
         be thrown away at most."""
@@ -123,7 +126,16 @@ class UserSession:
             said = choice_of(choice)
             check_readable(self.lab, proposal, user.agent, said)
             notice = self.lab.vote(
-                proposal, user.agent, said, reason, user.via, seen=seen, most_lost=most_lost, in_bulk=in_bulk
+                proposal,
+                user.agent,
+                said,
+                reason,
+                user.via,
+                seen=seen,
+                most_lost=most_lost,
+                in_bulk=in_bulk,
+                arguments=arguments,
+                for_all=for_all,
             )
             return notice if notice and notice.waits else None  # the card shows all else, and keeps it up to date
 
@@ -232,18 +244,28 @@ def _rewind(user: UserSession, m: messages.DoRewind) -> str:
 
 def _answer(user: UserSession, m: messages.DoAnswer) -> str:
     result = typed_result(str(m.get("result", "")))
-    return user.answer(str(m["question"]), str(m["value"]), int(m["seen"]), result=result)
+    value = str(m["value"])
+    said = [user.answer(str(m["question"]), value, int(m["seen"]), result=result)]
+    said += [user.answer(str(id_), value, int(seen)) for id_, seen in m.get("others", ())]
+    return _summary(said, "your other answers are given")
 
 
 def _vote_all(user: UserSession, m: messages.DoVoteAll) -> str:
     """Vote on calls of tools or on additions from the catalog, each in the state that the screen shows."""
+    if m.get("edits") and len(m["proposals"]) > 1:
+        raise ValueError("calls are corrected one at a time")
     said = [_vote_among(user, str(id_), str(seen), m) for id_, seen in m["proposals"]]
+    return _summary(said, "your other votes are cast")
+
+
+def _summary(said: list[str], about_others: str) -> str:
+    """Join the answers to several actions. `about_others` follows the errors, if only some have failed."""
     errors = [text for text in said if text and not isinstance(text, Success)]
     if not errors:
         return next(filter(None, said), "")
     lines = first_lines(list(dict.fromkeys(errors)), MAX_ERRORS)
     if len(errors) < len(said):
-        lines.append("your other votes are cast")
+        lines.append(about_others)
     return "; ".join(lines)
 
 
@@ -262,7 +284,12 @@ def _vote_among(user: UserSession, id_: str, seen: str, m: messages.DoVoteAll) -
     in_bulk = is_call and len(m["proposals"]) > 1
     if in_bulk and choice == "approve" and not proposal.terminal and has_objected(proposal, user.viewer):
         return f"your no to {id_} stands; to change it, approve that call alone"
-    return user.vote(id_, choice, str(m.get("reason", "")), seen or proposal.seen, in_bulk=in_bulk)
+    arguments = None
+    if proposal.call is not None and m.get("edits"):
+        arguments = {name: typed_value(proposal.call, name, str(text)) for name, text in m["edits"].items()}
+    reason = str(m.get("reason", ""))
+    for_all = bool(m.get("for_all"))
+    return user.vote(id_, choice, reason, seen or proposal.seen, in_bulk=in_bulk, arguments=arguments, for_all=for_all)
 
 
 def _edit(user: UserSession, m: messages.DoEdit) -> str:

@@ -8,7 +8,7 @@ import type { CardData, DiffData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Card, type CardProps } from "./card.tsx";
 import { Diff } from "./diff.tsx";
-import { type Asked, Question } from "./question.tsx";
+import { type Asked, Questions } from "./question.tsx";
 import { CARD_STYLE, DIFF_STYLE } from "./styles.ts";
 import { suppressShortcuts } from "./shortcuts.ts";
 import { followTheme } from "./theme.ts";
@@ -46,7 +46,7 @@ export function cards(
   form: Pick<CardProps, "compact" | "folded"> = {},
 ): Mounted<Decisions> {
   return mount(el, CARD_STYLE, (data) => [
-    data.questions?.map((asked) => <Question key={asked.id + asked.seen} asked={asked} acts={acts} />),
+    <Questions all={data.questions ?? []} acts={acts} />,
     data.cards.map((card) => <Card key={card.id} card={card} acts={acts} {...form} />),
   ]);
 }

@@ -4,40 +4,39 @@ import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
+import { Age } from "./call_rows.tsx";
 import { Barred, Link, Said } from "./controls.tsx";
+import { type Doubt, DoubtCard } from "./doubts.tsx";
 import { Notes } from "./facts.tsx";
-import { useAction } from "./hooks.ts";
+import { useDecision } from "./notices.tsx";
 
 /** As views/model/questions.py makes it. `example` is JSON. */
-export type Asked = {
-  id: string;
-  run: string;
-  node: string;
+export type Asked = Doubt & {
+  card: string;
   text: string;
   to: string[];
-  options: string[];
   example: string;
-  notes: string[];
   deadline: number | null;
   default: string;
-  seen: number;
-  barred: string;
   item: string;
-  result_with: string;
+  at: number;
 };
 type Fields = Record<string, unknown>;
 
 const FIRST_QUESTIONS = 5; // a hundred items may ask at once
+const MAX_HEADING = 120; // characters
 
 export function Questions({ all, acts }: { all: Asked[]; acts: Acts }) {
   const [showsAll, setShowsAll] = useState(false);
-  const hidden = showsAll ? [] : all.filter((asked) => asked.item).slice(FIRST_QUESTIONS);
+  const firsts = all.filter((asked) => all.find(({ card }) => card === asked.card) === asked);
+  const hidden = showsAll ? [] : firsts.filter((asked) => asked.item).slice(FIRST_QUESTIONS);
+  const othersOf = (first: Asked) => all.filter((asked) => asked !== first && asked.card === first.card);
   return (
     <>
-      {all
+      {firsts
         .filter((asked) => !hidden.includes(asked))
         .map((asked) => (
-          <Question key={asked.id + asked.seen} asked={asked} acts={acts} />
+          <Question key={asked.card} asked={asked} others={othersOf(asked)} acts={acts} />
         ))}
       {hidden.length > 0 && (
         <p class="hx-part">
@@ -48,24 +47,24 @@ export function Questions({ all, acts }: { all: Asked[]; acts: Acts }) {
   );
 }
 
-export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
+/** `others` share its card. */
+export function Question({ asked, others = [], acts }: { asked: Asked; others?: Asked[]; acts: Acts }) {
+  if (asked.calls.length) return <DoubtCard all={[asked, ...others]} acts={acts} />;
+  return <PlainQuestion asked={asked} acts={acts} />;
+}
+
+function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
   useClock(asked.deadline !== null);
-  const { said, busy, send } = useAction(acts);
-  const [result, setResult] = useState("");
-  const answer = (value: string) =>
-    send({
-      act: "answer",
-      question: asked.id,
-      value,
-      seen: asked.seen,
-      ...(result && value === asked.result_with && { result }),
-    });
+  const { said, busy, send } = useDecision(acts);
+  const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
+  const isShort = asked.text.length <= MAX_HEADING;
   const asker = asked.item ? `item ${asked.item} of ${asked.node}` : asked.node;
   return (
     <article class="hx-part card question" data-question={asked.id} tabIndex={-1} aria-label={`Question of ${asker}`}>
-      <h3>{asked.text}</h3>
+      <h3>{isShort ? asked.text : `A question from ${asked.node}`}</h3>
+      {!isShort && <p>{asked.text}</p>}
       <p class="dim">
-        {asker} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"}
+        {asker} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"} · <Age at={asked.at} />
         {asked.deadline !== null && (
           <b class="warn">
             {" "}
@@ -75,15 +74,6 @@ export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
       </p>
       <Notes texts={asked.notes} tone="warn" />
       <footer>
-        {asked.result_with && !asked.barred && (
-          <input
-            class="reason"
-            placeholder="if it was done: its result, as JSON or text"
-            aria-label="Result"
-            value={result}
-            onInput={(event) => setResult(event.currentTarget.value)}
-          />
-        )}
         {asked.barred ? (
           <Barred why={asked.barred} />
         ) : asked.options.length ? (

@@ -18,6 +18,7 @@ import { Icon } from "../pages/icons.js";
 import { Agents, Workers } from "../pages/members.js";
 import { Moments } from "../pages/moments.js";
 import { Runs } from "../pages/runs.js";
+import { NoticeBar, WithNotices } from "../review/notices.tsx";
 import { Questions } from "../review/question.tsx";
 import { decisionsIn } from "../review/tool_calls.tsx";
 import { Review } from "../review/review.tsx";
@@ -159,7 +160,8 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map));
   const hasResult = !isWide && parts.final_results?.length > 0;
   const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
-  const looks = ["run", isDiscussed && "discussed", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
+  const hasInbox = !isDiscussed && (questions.length > 0 || decisions.some((card) => card.calls && isOpen(card)));
+  const looks = ["run", hasInbox && "has-inbox", isDiscussed && "discussed", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
   const names = [["decisions", waiting === 0 ? (isDiscussed ? "Discussion" : "Decisions") : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
@@ -210,7 +212,7 @@ function App({ bench, View }) {
     bench.say({ t: "hello" });
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
-  return html`<${WithConversations} bench=${bench} viewer=${bench.parts.me?.name}><${Pages} bench=${bench} View=${View} /><//>`;
+  return html`<${WithConversations} bench=${bench} viewer=${bench.parts.me?.name}><${WithNotices}><${Pages} bench=${bench} View=${View} /><//><//>`;
 }
 
 function Pages({ bench, View }) {
@@ -218,7 +220,7 @@ function Pages({ bench, View }) {
   if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
-  const note = told && html`<p class="notice" role="alert">${told}</p>`;
+  const note = html`${told && html`<p class="notice" role="alert">${told}</p>`}<${NoticeBar} />`;
   if (me.cell) return html`${note}<${View ?? RunOrFile} bench=${bench} parts=${parts} />`;
   const pages = PAGES.filter((page) => page !== "Drafts" || nav?.drafts || place.page === "Drafts");
   const data = parts[place.page.toLowerCase()], loading = html`<main class="page"><${Empty}>Loading …<//></main>`;
@@ -245,7 +247,7 @@ const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open"
 function pressed(event, root, bench) {
   const at = root.activeElement;
   if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
-  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *")) return;
+  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .call-editor, .call-editor *")) return;
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")], card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;

@@ -1,0 +1,43 @@
+"""What one person's vote can do to a proposal. The policy is asked, so this holds for any policy."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import product
+from typing import Literal
+
+from ...proposals.proposal import Proposal
+from ...votes.ballot import Ballot, Choice
+from ...votes.policies.people import deadline_of, opinion_of
+from ...votes.policy import Verdict
+from ..state import RunState
+from .needed import needed_for
+
+Influence = Literal["decides", "counts", "advice"]
+MAX_OTHERS = 3  #: voters whose answers are tried in each combination
+_ANSWERS = (None, Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.ABSENT)
+
+
+def influence_of(state: RunState, proposal: Proposal, voter: str) -> Influence:
+    """Return "decides" if their yes would approve it now, and "advice" if the others decide whatever they say."""
+    electorate = proposal.electorate
+    assert electorate is not None
+    policy = state.policy_for(proposal)
+    if proposal.sealed_to(voter, policy):  # the answer would reveal the ballots
+        return "counts"
+
+    def verdict(choices: Mapping[str, Choice | None], at: float) -> Verdict:
+        ballots = {name: Ballot(choice, voter=name, at=at) for name, choice in choices.items() if choice}
+        return opinion_of(policy, proposal.cast() | ballots, electorate, at).verdict
+
+    if verdict({voter: Choice.APPROVE}, state.at) is Verdict.YES:
+        return "decides"
+    others = needed_for(state, proposal, voter).names
+    if voter in others or not 0 < len(others) <= MAX_OTHERS:
+        return "counts"
+    moments = {state.at, deadline_of(policy, electorate) or state.at}
+    for at, answers in product(moments, product(_ANSWERS, repeat=len(others))):
+        choices = dict(zip(others, answers, strict=True))
+        if verdict(choices | {voter: Choice.APPROVE}, at) is not verdict(choices | {voter: Choice.REJECT}, at):
+            return "counts"
+    return "advice"

@@ -1,0 +1,79 @@
+"""The arguments of a call, and the data around it, as named texts for its row."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection
+from itertools import islice
+from typing import Any
+
+from ...core.base.safe_text import safe, visible
+from ...core.base.secrets import HIDDEN, is_named_secret, masked_text
+from ...runtime.publish.item_cells import leaves
+from .item_fields import field_name, uncut_cell_text
+from .tool_data import ArgumentData, FieldData
+from .wording import clean
+
+MAX_FIELDS = 30
+MAX_FIELD_NAME = 60
+MAX_FIELD = 1500  #: characters of one field
+MAX_MASKED = 10_000  #: characters that are searched for secrets, far more than a field shows
+
+
+def argument_data(arguments: str, *, before: str = "", editable: Collection[str] = ()) -> list[ArgumentData] | None:
+    """Return arguments in full, and how they differ from those `before`. Both are JSON objects, or empty if hidden."""
+    if not arguments:
+        return None
+    new = json.loads(arguments)
+    old = json.loads(before or arguments)
+    found = []
+    for name in new | old:
+        text = _text_of(new, name)
+        data = ArgumentData(name=visible(name), text=text, is_number=type(new.get(name)) in (int, float))
+        if before and _text_of(old, name) != text:
+            data["before"] = _text_of(old, name)
+        if name in editable:
+            data["draft"] = _draft_of(new[name])
+        found.append(data)
+    return found
+
+
+def _text_of(arguments: dict[str, Any], name: str) -> str:
+    if name not in arguments:
+        return ""
+    value = arguments[name]
+    text = value if _needs_no_quotes(value) else json.dumps(value, ensure_ascii=False)
+    return "\n".join(map(visible, text.split("\n")))
+
+
+def _needs_no_quotes(value: object) -> bool:
+    """The text "false" must not pass for the value, and blanks at the ends must show."""
+    if not isinstance(value, str) or value.lower() in ("", "true", "false", "null"):
+        return False
+    return value == value.strip(" \t") and value[0] not in '"[{\n'
+
+
+def _draft_of(value: Any) -> str:
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+
+
+def injected_fields(injected: str) -> list[FieldData]:
+    data = json.loads(injected or "{}")
+    return field_data(data) if data else []
+
+
+def field_data(value: Any) -> list[FieldData]:
+    """Return the fields of a value with its secrets masked, as they are in the arguments of a call."""
+    fields = []
+    for path, cell in islice(leaves(value), MAX_FIELDS + 1):
+        text = uncut_cell_text(cell)[:MAX_MASKED]
+        if path and is_named_secret(str(path[-1]), text):
+            text = HIDDEN
+        text = masked_text(text)
+        if len(text) > MAX_FIELD:
+            text = f"{text[:MAX_FIELD]}…"
+        name = clean(masked_text(field_name(path)), MAX_FIELD_NAME)
+        fields.append(FieldData(name=name, text=safe(text)))
+    if len(fields) > MAX_FIELDS:
+        fields[-1] = FieldData(name="…", text="and more fields")
+    return fields

@@ -1,0 +1,107 @@
+// The buttons that decide the chosen calls of a card.
+
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { DoVoteAll, ToolCallRow, ToolCallsData } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { isLong, type RowSet } from "./call_rows.tsx";
+import { Link, Said } from "./controls.tsx";
+import { useSize } from "./hooks.ts";
+import { useDecision } from "./notices.tsx";
+
+type Choice = NonNullable<DoVoteAll["choice"]>;
+type Props = {
+  chosen: ToolCallRow[];
+  unfolded: RowSet;
+  ticked?: RowSet | undefined;
+  offersDone: boolean;
+  acts: Acts;
+  /** Keeps the keys of a card around it from finding these buttons. */
+  isInner?: boolean;
+  children?: ComponentChildren;
+};
+
+const WAS_DONE = "it was done";
+const ballotsOn = (rows: { id: string }[]) => rows.map(({ id }): [string, string] => [id, ""]);
+
+/** The second half of a double click could meet the next call. */
+export const onFirstClick = (act: () => unknown) => (event: MouseEvent) => void (event.detail < 2 && act());
+
+export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInner = false, children }: Props) {
+  const { said, failed, say, busy, send } = useDecision(acts);
+  const [reason, setReason] = useState("");
+  const footer = useRef<HTMLElement>(null);
+  const height = useSize(footer)?.height ?? 0;
+  useLayoutEffect(() => footer.current?.parentElement?.style.setProperty("--footer", `${height}px`), [height]);
+  const unread = chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
+  const vote = async (choice: Choice) => {
+    if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
+    if (await send({ act: "vote_all", proposals: ballotsOn(chosen), choice, reason })) return undefined;
+    ticked?.set(chosen, false);
+    return setReason("");
+  };
+  const button = (choice: Choice, label: string, isPossible = true) => (
+    <button
+      type="button"
+      class={choice === "approve" && !offersDone ? "primary" : ""}
+      data-act={isInner ? undefined : choice}
+      disabled={busy || !chosen.length || !isPossible}
+      onClick={onFirstClick(() => vote(choice))}
+    >
+      {label}
+    </button>
+  );
+  const selected = chosen.length ? `${chosen.length} selected` : "selected";
+  const advised = chosen.filter((row) => row.advice).length;
+  const areRepeats = chosen.every((row) => row.is_repeat);
+  return (
+    <footer ref={footer}>
+      {unread.length > 0 && (
+        <p class="read-on">
+          <Link act={() => unfolded.set(unread, true)}>Read the long arguments before you approve</Link>
+        </p>
+      )}
+      {advised > 0 && advised < chosen.length && (
+        <p class="read-on warn">
+          Your vote counts for {chosen.length - advised} of the selected calls, and is advice on {advised}.
+        </p>
+      )}
+      <Said text={said} failed={failed} />
+      {children}
+      <input
+        class={isInner ? "" : "reason"}
+        placeholder="reason, for the model"
+        aria-label="Reason"
+        value={reason}
+        onInput={(event) => setReason(event.currentTarget.value)}
+      />
+      <div class="call-choices">
+        {offersDone && button(WAS_DONE, "It was done", areRepeats)}
+        {button("approve", ticked ? `Approve ${selected}` : "Approve", !unread.length)}
+        {button("reject", "Reject")}
+        {button("request_changes", "Ask for changes")}
+      </div>
+    </footer>
+  );
+}
+
+/** One answer for all calls that only reword what was done. It runs nothing, so it also covers rows out of sight. */
+export function Repeats({ calls: { tool, reworded }, acts }: { calls: ToolCallsData; acts: Acts }) {
+  const { said, failed, busy, send } = useDecision(acts);
+  const [first = ""] = reworded;
+  const keepAll = () =>
+    send({ act: "vote_all", proposals: [[first, ""]], choice: WAS_DONE, reason: "", for_all: true });
+  const subject = reworded.length > 1 ? `${reworded.length} calls differ` : "1 call differs";
+  return (
+    <div class="repeats">
+      <p>
+        <b>{subject} from what was done, but only in text.</b> Approving runs {tool} again. “All were done” runs nothing
+        and keeps the earlier results, also for such calls that are still to come.
+      </p>
+      <button type="button" class="leading" disabled={busy} onClick={onFirstClick(keepAll)}>
+        All were done
+      </button>
+      <Said text={said} failed={failed} />
+    </div>
+  );
+}

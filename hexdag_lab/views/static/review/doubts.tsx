@@ -1,0 +1,123 @@
+// One card for the questions "was it done?" that have one cause. It takes one answer for all, or one for a row.
+
+import { useState } from "preact/hooks";
+import type { Acts } from "../pages/actions.d.ts";
+import { onFirstClick } from "./call_buttons.tsx";
+import { type CallRow, CallTable, FIRST_ROWS, nameOf, Row, useRowSet } from "./call_rows.tsx";
+import { Barred, Link, Said } from "./controls.tsx";
+import { Notes } from "./facts.tsx";
+import { useDecision } from "./notices.tsx";
+
+/** As views/model/questions.py makes it. `more` calls wait for it without a row. */
+export type Doubt = {
+  id: string;
+  run: string;
+  node: string;
+  options: string[];
+  notes: string[];
+  seen: number;
+  barred: string;
+  result_with: string;
+  doubt: string;
+  covers_all: boolean;
+  calls: (CallRow & { tool: string })[];
+  more: number;
+};
+
+const callsIn = (all: Doubt[]) => all.reduce((sum, { calls, more }) => sum + calls.length + more, 0);
+
+export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
+  const [showsAll, setShowsAll] = useState(false);
+  const [opened, open] = useState("");
+  const unfolded = useRowSet();
+  const [first] = all;
+  const calls = all.flatMap((asked) => asked.calls.map((call) => ({ ...call, asked })));
+  const rows = showsAll ? calls : calls.slice(0, FIRST_ROWS);
+  const total = callsIn(all);
+  const tools = [...new Set(calls.map(({ tool }) => tool))];
+  const heading = total > 1 ? `Were ${total} calls of ${tools.join(", ")} done?` : `Was ${tools[0]} done?`;
+  const hasOneReason = all.every(({ doubt }) => doubt === first.doubt);
+  const draw = (row: (typeof rows)[number], columns: string[]) => (
+    <Row
+      key={row.id}
+      row={row}
+      name={row.item ? nameOf(row) : row.tool}
+      columns={columns}
+      unfolded={unfolded}
+      links={
+        all.length > 1 &&
+        !first.barred && <Link act={() => open(opened === row.id ? "" : row.id)}>Answer this one</Link>
+      }
+    >
+      {!hasOneReason && <p class="warn">{row.asked.doubt}</p>}
+      {opened === row.id && all.length > 1 && <Answers all={[row.asked]} acts={acts} />}
+    </Row>
+  );
+  return (
+    <article class="hx-part card question tool-calls" data-question={first.id} tabIndex={-1} aria-label={heading}>
+      <h3>
+        {heading}{" "}
+        <small class="dim">
+          {first.node} in {first.run}
+        </small>
+      </h3>
+      {hasOneReason && <p class="warn">{first.doubt}</p>}
+      {first.covers_all && <p class="dim">Your answer also covers later calls of {first.node} with this cause.</p>}
+      <Notes texts={first.notes} tone="warn" />
+      {[...new Set(rows.map(({ tool }) => tool))].map((tool) => {
+        const ofTool = rows.filter((row) => row.tool === tool);
+        return (
+          <div key={tool}>
+            {tools.length > 1 && <h4>{tool}</h4>}
+            <CallTable rows={ofTool} isSingle={total === 1}>
+              {(columns) => ofTool.map((row) => draw(row, columns))}
+            </CallTable>
+          </div>
+        );
+      })}
+      {rows.length < calls.length ? (
+        <p>
+          <Link act={() => setShowsAll(true)}>Show {calls.length - rows.length} more</Link>
+        </p>
+      ) : (
+        total > calls.length && <p class="dim">{total - calls.length} more are not listed.</p>
+      )}
+      {first.barred ? <Barred why={first.barred} /> : <Answers all={all} acts={acts} />}
+    </article>
+  );
+}
+
+function Answers({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
+  const { said, busy, send } = useDecision(acts);
+  const [typed, type] = useState("");
+  const [first] = all;
+  const total = callsIn(all);
+  const takesResult = total === 1 && !first.covers_all; // no call may get the receipt of another
+  const answer = (value: string) => {
+    const others = all.slice(1).map(({ id, seen }): [string, number] => [id, seen]);
+    const result = takesResult && value === first.result_with ? typed : "";
+    return send({ act: "answer", question: first.id, seen: first.seen, value, result, others });
+  };
+  return (
+    <footer>
+      <Said text={said} />
+      {total > 1 && <b>For all {total}:</b>}
+      {takesResult && (
+        <input
+          class="reason"
+          placeholder="if it was done: its result, as JSON or text"
+          aria-label="Result"
+          value={typed}
+          onInput={(event) => type(event.currentTarget.value)}
+        />
+      )}
+      <div class="call-choices">
+        {first.options.map((option) => (
+          <button type="button" key={option} disabled={busy} onClick={onFirstClick(() => answer(option))}>
+            {option}
+          </button>
+        ))}
+      </div>
+    </footer>
+  );
+}
