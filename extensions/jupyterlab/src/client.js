@@ -37,8 +37,8 @@ export class Client {
     }
   }
 
-  vote(lab, card, choice, reason, inBulk) {
-    const body = { lab, proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable, in_bulk: inBulk };
+  vote(lab, card, choice, reason, ofCall) {
+    const body = { lab, proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable, ...ofCall };
     return this.json('vote', { method: 'POST', body: JSON.stringify(body) });
   }
 

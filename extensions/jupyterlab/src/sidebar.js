@@ -6,6 +6,8 @@ import baseStyle from '!../../../hexdag_lab/views/static/review/base.css?url';
 import cardStyle from '!../../../hexdag_lab/views/static/review/card.css?url';
 import diffStyle from '!../../../hexdag_lab/views/static/review/diff.css?url';
 import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?url';
+import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
+import { NoticeBar, WithNotices } from '../../../hexdag_lab/views/static/review/notices.tsx';
 import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import { el, Kept, place } from './dom.js';
 
@@ -60,7 +62,7 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(...[style, baseStyle, diffStyle, cardStyle, toolStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
+  root.append(...[style, baseStyle, diffStyle, cardStyle, toolStyle, wordStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
   const cast = async (...ballot) => {
     try {
       const answer = await acts.vote(lab, ...ballot);
@@ -69,9 +71,9 @@ function cards(lab, acts, style) {
       return error.message;
     }
   };
-  const voteOnCalls = async ({ proposals, choice, reason }) => {
+  const voteOnCalls = async ({ proposals, choice, reason, edits, for_all }) => {
     const answers = [];
-    for (const [id, seen] of proposals) answers.push(await cast({ id, seen }, choice, reason, proposals.length > 1));
+    for (const [id, seen] of proposals) answers.push(await cast({ id, seen }, choice, reason, { in_bulk: proposals.length > 1, edits, for_all }));
     return answers.find(answer => answer && !answer.remark) ?? answers.find(Boolean) ?? '';
   };
   const vote = card => async message => {
@@ -84,7 +86,7 @@ function cards(lab, acts, style) {
     card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"], [data-call="${CSS.escape(proposal)}"]`),
     show(inbox) {
       box.classList.toggle('dark', document.body.dataset.jpThemeLight === 'false');
-      render(html`${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, editable: false, runs: [] }} folded acts=${vote(card)} />`)}`, box);
+      render(html`<${WithNotices}><${NoticeBar} />${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, editable: false, runs: [] }} folded acts=${vote(card)} />`)}<//>`, box);
     }
   };
 }

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ...core.machine.state import RunState
-from ...core.votes.ballot import OBJECTIONS
 from ...core.votes.credit import ToolCredit
 from .page_data import TableCell, TableData
 from .tables import table, toned
@@ -45,8 +44,10 @@ def _overruled(credit: ToolCredit, describe: Callable[[str], str]) -> TableCell:
 
 
 def overruled_line(state: RunState, id_: str, viewer: str) -> str:
-    """Return a call with the reasons of the people who said no."""
+    """Return a call with the reasons of the people who said no, or corrected it."""
     proposal = shown_to(state, state.proposals[id_], viewer)
-    against = (ballot for ballot in proposal.ballots_of_people if ballot.choice in OBJECTIONS)
-    reasons = [f"{ballot.voter}: {ballot.reason or 'no'}" for ballot in against]
+    against = (ballot for ballot in proposal.ballots_of_people if ballot.overrules)
+    reasons = [
+        f"{ballot.voter}: {ballot.reason or ('corrected it' if ballot.arguments else 'no')}" for ballot in against
+    ]
     return clean(" · ".join([id_, proposal.summary, *reasons]), MAX_REASON)
