@@ -147,13 +147,17 @@ def test_a_row_leads_to_the_conversation_of_its_item_which_is_asking(lab, screen
 
 
 def previews_on(card):
-    return {row["item"]: row.get("item_preview", "") for row in card["calls"]["rows"]}
+    return {row["item"]: {one["name"]: one["text"] for one in row["item_fields"]} for row in card["calls"]["rows"]}
 
 
-def test_a_waiting_call_has_one_line_of_its_item_without_secrets(lab, screen_of):
-    long = "z" * 130 + " https://ann:"
+def test_a_waiting_call_has_the_fields_of_its_item_without_secrets(lab, screen_of):
+    long = "z" * 1470 + " https://ann:"
     orders = ["Bed B16\nlooks\u202edry", {"bed": 2, "password": "hunter2345"}, long + "s3cret" * 9 + "@shop"]
-    lines = {"0": "Bed B16 looks dry", "1": '{"bed": 2, "password": "<hidden>"}', "2": long + "<hidden>@shop"}
+    lines = {
+        "0": {"": "Bed B16\nlooksdry"},
+        "1": {"bed": "2", "password": "<hidden>"},
+        "2": {"": long + "<hidden>@shop"},
+    }
     run = start(lab, work, orders=orders)
     first, *_ = calls_of(lab, 3)
     suspended(run)
@@ -192,7 +196,7 @@ def test_a_preview_is_that_of_its_call_after_the_list_has_changed(lab, screen_of
     requests(lab, 3)
     suspended(run)
     card, *_ = until(screen_of(only=run).cards).values()
-    assert sorted(row["item_preview"] + row["arguments"][0]["text"] for row in card["calls"]["rows"]) == [
+    assert sorted(row["item_fields"][0]["text"] + row["arguments"][0]["text"] for row in card["calls"]["rows"]) == [
         "AA",
         "BB",
         "CC",
@@ -216,7 +220,7 @@ def test_a_call_does_not_show_the_item_that_has_taken_its_position(lab, screen_o
     until(lambda: any(row.item == "C" for row in run.items("work")))
     card, *_ = until(screen_of(only=run).cards).values()
     open_gate(book)
-    assert previews_on(card) == {"1": ""}
+    assert previews_on(card) == {"1": {}}
 
 
 def test_a_card_does_not_go_through_its_map_again_for_the_same_calls(lab, monkeypatch):
@@ -225,7 +229,7 @@ def test_a_card_does_not_go_through_its_map_again_for_the_same_calls(lab, monkey
     screen = RunScreen(run, ME, lambda _: None)
     screen.parts()
     monkeypatch.delattr(ShownItems, "update")
-    assert previews_on(*screen.parts()["decisions"]) == {"kettle": "it leaks"}
+    assert previews_on(*screen.parts()["decisions"]) == {"kettle": {"": "it leaks"}}
 
 
 def booking(seat):
