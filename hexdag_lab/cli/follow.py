@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import select
+import shlex
 import sys
 import time
 from collections.abc import Callable
@@ -19,6 +20,7 @@ from ..core.base.errors import HexdagError
 from ..core.machine import events as ev
 from ..core.machine.explain.needed import needed_for
 from ..core.machine.explain.story import seen_by, sentence
+from ..core.machine.proposals.call_ballots import why_not_editable
 from ..core.machine.questions.questions import may_answer
 from ..core.machine.state import RunState
 from ..core.votes.ballot import Choice
@@ -26,6 +28,7 @@ from ..lab import Run
 from ..views.model import wording
 from ..views.model.questions import question_card, typed_result
 from ..views.render import terminal
+from .call_editing import assignments
 
 FRAME = 0.1  #: seconds
 POLL_INTERVAL = 1.0  #: seconds between checks whether a process still leads the run
@@ -35,7 +38,9 @@ WORDS = {
     **dict.fromkeys(("y", "yes", "a", "approve"), Choice.APPROVE),
     **dict.fromkeys(("n", "no", "r", "reject"), Choice.REJECT),
     **dict.fromkeys(("c", "change", "changes", "request_changes"), Choice.REQUEST_CHANGES),
+    **dict.fromkeys(("d", "done"), Choice.WAS_DONE),
 }
+EDIT_WORDS = ("e", "edit")
 
 
 def follow(
@@ -157,22 +162,50 @@ class _Screen:
         question = Text.assemble(
             (f"{self._person}, approve? ", "bold"), "[y]es, [n]o why, [c]hange what: ", typed, ("▏", "blink")
         )
-        other = self._said or f"or in another terminal: hexdag-lab vote {asked} approve"
-        return [question, Text(other, "red" if self._said else "dim", overflow="ellipsis", no_wrap=True)]
+        if self._said:
+            return [question, Text(self._said, "red")]
+        other = self._other_choices(asked) or f"in another terminal: hexdag-lab vote {asked} approve"
+        return [question, Text(f"or {other}", "dim", overflow="ellipsis", no_wrap=True)]
+
+    def _other_choices(self, asked: str) -> str:
+        state = self._run.view.state
+        proposal = state.proposals[asked]
+        earlier = proposal.call and proposal.call.earlier
+        choices = []
+        if earlier is not None:
+            choices.append("it was [d]one")
+        if earlier is not None and earlier.is_reworded:
+            choices.append("[d all] for all reworded calls")
+        if why_not_editable(state, proposal, self._person) is None:
+            choices.append("[e]dit NAME=VALUE")
+        return ", ".join(choices)
 
     def _vote(self, asked: str, line: str) -> str:
         """Cast the typed vote, or give the typed answer. Returns an error message, or ""."""
         if asked in self._run.view.state.questions:
             return self._answer(asked, line)
-        word, _, reason = line.partition(" ")
-        choice = WORDS.get(word.lower().rstrip(".,:;!"))
-        if choice is None:
+        word, _, rest = line.removeprefix("it was ").partition(" ")
+        word = word.lower().rstrip(".,:;!")
+        if word not in WORDS and word not in EDIT_WORDS:
             return f"not understood: {line[:40]!r}"
         try:
-            self._run.proposal(asked).vote(self._person, choice, reason.strip(), "terminal", seen=self._seen)
-        except HexdagError as error:
+            self._cast(asked, word, rest.strip())
+        except (HexdagError, ValueError) as error:
             return str(error)
         return ""
+
+    def _cast(self, asked: str, word: str, rest: str) -> None:
+        proposal = self._run.proposal(asked)
+        if word in EDIT_WORDS:
+            texts = assignments(shlex.split(rest) or [""], "an edit, with quotes around a text,")
+            proposal.vote(self._person, Choice.APPROVE, via="terminal", arguments=proposal.typed_arguments(texts))
+            return
+        choice, step = WORDS[word], proposal.step
+        name, is_assignment, _ = rest.partition("=")
+        if choice is Choice.APPROVE and is_assignment and step is not None and name.strip() in step.arguments:
+            raise ValueError("a yes would run the call as it is; to correct it, type: e NAME=VALUE")
+        for_all = choice is Choice.WAS_DONE and rest == "all"
+        proposal.vote(self._person, choice, "" if for_all else rest, "terminal", seen=self._seen, for_all=for_all)
 
     def _answer(self, asked: str, line: str) -> str:
         result = ""

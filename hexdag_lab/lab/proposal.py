@@ -13,6 +13,7 @@ from ..core.base import screens
 from ..core.base.errors import HexdagError, NotAllowed, Refused
 from ..core.base.safe_text import safe_line
 from ..core.base.secrets import secrets_among
+from ..core.base.wording import counted
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
@@ -313,10 +314,22 @@ class ProposalHandle(ProposalView):
         if evidence is not None and message.choice is Choice.REQUEST_CHANGES and self.answer:
             self._connection.read(evidence.study)  # a follower reads the two journals apart
             return Voted(safe_line(self.answer))
+        if message.for_all:
+            return Voted(self._what_is_covered())
         remarks = [which_counts(message.by, message.choice, old)] if old is not None and old.present else []
         if deciders and self.state is ProposalState.OPEN and (not remarks or evidence is not None):
             remarks.append(f"the vote is recorded, but does not decide: {self._id} waits for {deciders}")
         return Voted("; ".join(remarks)) if remarks else None
+
+    def _what_is_covered(self) -> str:
+        state, call = self._state, self._proposal.call
+        assert call is not None
+        answer = self._proposal.other or self._id
+        count = sum(one.was_done and answer in (one.id, one.other) for one in state.proposals.values())
+        text = f"kept what was done for {counted(count, 'call')} of {call.name}, and for reworded ones still to come"
+        calls = filter(None, (one.call for one in state.open_proposals()))
+        left = sum((other.node, other.name) == (call.node, call.name) for other in calls)
+        return safe_line(f"{text}; {left:,} left to decide" if left else text)
 
     def _deciders_instead_of(self, voter: str) -> str:
         """Return whom the proposal waits for, if the voter is a person who is not among them."""

@@ -1,5 +1,6 @@
 """The manual's recipes under the real frameworks. `make test-frameworks` installs those that the lock lacks."""
 
+import re
 import runpy
 import shutil
 from functools import partial
@@ -32,6 +33,7 @@ FRAMEWORKS = [
 ]
 NO_TELEMETRY = "CREWAI_DISABLE_TELEMETRY HF_HUB_DISABLE_TELEMETRY OPENAI_AGENTS_DISABLE_TRACING OTEL_SDK_DISABLED"
 TICKETS = {"ticket-A": (10, 60, 900), "ticket-B": (20, 70, 800)}
+CORRECTED = re.compile(r"amount(=|': )65")
 
 
 def test_every_recipe_of_the_manual_is_tested():
@@ -43,7 +45,7 @@ def test_every_recipe_of_the_manual_is_tested():
 @pytest.mark.parametrize(
     ("name", "module", "kind"), [(name, module, kind) for name, module, kinds in FRAMEWORKS for kind in kinds.split()]
 )
-def test_each_approved_call_runs_once_across_a_restart_and_a_rejection_reaches_the_model(
+def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_no_and_a_correction(
     restartable, book, tmp_path, monkeypatch, name, module, kind
 ):
     if find_spec(module) is None:
@@ -62,12 +64,18 @@ def test_each_approved_call_runs_once_across_a_restart_and_a_rejection_reaches_t
             amounts = next(amounts for ticket, amounts in TICKETS.items() if ticket in prompt)
             return [ToolCall("refund", {"order": book, "amount": amount}) for amount in amounts]
         answer = "heard" if "far too much" in prompt else "not heard"
+        if CORRECTED.search(prompt):
+            answer += " of both"
         return ToolCall("final_answer", {"answer": answer}) if name == "smolagents" else answer
 
     def decide():
         for vote in restartable.lab.inbox():
             assert vote.step.name == "refund"
-            vote.vote(ME, *(["approve"] if vote.step.arguments["amount"] < 100 else ["reject", "far too much"]))
+            amount = vote.step.arguments["amount"]
+            if amount < 100:
+                vote.vote(ME, "approve", arguments={"amount": min(amount, 65)})
+            else:
+                vote.vote(ME, "reject", "far too much")
         return run.status != "RUNNING"
 
     with ScriptedEndpoint(script) as model:
@@ -79,6 +87,6 @@ def test_each_approved_call_runs_once_across_a_restart_and_a_rejection_reaches_t
         suspended(run, "solve")
         run = restartable.restart(run)
         until(decide)
-        assert result(run, "solve") == ["heard", "heard"]
-        assert sorted(lines(book)) == ["10", "20", "60", "70"]
+        assert result(run, "solve") == ["heard", "heard of both"]
+        assert sorted(lines(book)) == ["10", "20", "60", "65"]
         assert (len(model.asked), len(run.proposals)) == (4, 4)

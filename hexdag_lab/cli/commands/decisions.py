@@ -10,14 +10,17 @@ from typing import Any
 
 from ...core.base.errors import AlreadyDecided, HexdagError, Refused
 from ...core.machine.proposals.renewal import renewal_id
+from ...core.machine.steps.doubts import with_same_cause
 from ...core.proposals.proposal import run_of
+from ...core.votes.ballot import choice_of
 from ...lab import Lab
 from ...lab.lab import connection_of
-from ...lab.proposal import Voted
+from ...lab.proposal import BallotOptions, Voted
 from ...lab.tools.saved_votes import count_saved_votes
 from ...text_files import read_text
 from ...views.model.card_model import revision_notes
 from ...views.model.questions import typed_result
+from ..call_editing import assignments, edit_argument
 from ..parser import Commands, given, screen, watched
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
@@ -28,7 +31,14 @@ SIMULATE = f'{_SIMULATE_ONE} "name=ann right=0.8" --voter "name=bot right=0.6 co
 def add(commands: Commands) -> None:
     """Add them to the parser."""
     vote = commands.add("vote", _vote, "vote on a proposal", "proposal")
-    vote.add_argument("choice", help="approve, reject, abstain or request_changes")
+    vote.add_argument("choice", help="approve, reject, abstain, request_changes, or 'it was done'")
+    vote.add_argument(
+        "--set", action="append", default=[], metavar="NAME=VALUE", help="approve a call with this argument corrected"
+    )
+    vote.add_argument(
+        "--edit", action="append", default=[], metavar="NAME", help="correct this argument in your editor"
+    )
+    vote.add_argument("--all", action="store_true", help="with 'it was done': also for the tool's other reworded calls")
     vote.add_argument("--reason", default="", help="why")
     vote.add_argument("--by", default=None, help="the agent who votes; default: your login name")
     vote.add_argument(
@@ -47,6 +57,7 @@ def add(commands: Commands) -> None:
     answer = commands.add("answer", _answer, "answer a node's question", "question")
     answer.add_argument("value", help="one of its options, free text, or JSON for a form")
     answer.add_argument("--result", default="", help="with 'it was done': what the tool returns, as JSON or text")
+    answer.add_argument("--all", action="store_true", help="also answer the open questions with the same cause")
     answer.add_argument("--by", default=None, help="the agent who answers; default: your login name")
     answer.add_argument(
         "--key", default=None, metavar="FILE", help="sign with this key; default: the lab's key for the agent"
@@ -73,6 +84,8 @@ def _vote(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
+        if (options.set or options.edit) and ("," in options.proposal or choice_of(options.choice) != "approve"):
+            raise ValueError("--set and --edit go with the approval of one call: hexdag-lab vote ID approve --set …")
         if "," in options.proposal:
             _vote_on_calls(lab, options)
         else:
@@ -95,16 +108,17 @@ def _vote_on_calls(lab: Lab, options: argparse.Namespace) -> None:
 
 
 def _vote_on(lab: Lab, id_: str, options: argparse.Namespace, *, in_bulk: bool = False) -> None:
-    limits = {"most_lost": options.most_lost, "most_cost": options.most_cost}
+    about = BallotOptions(
+        most_lost=options.most_lost, most_cost=options.most_cost, in_bulk=in_bulk, for_all=options.all
+    )
+    about["arguments"] = _new_arguments(lab, id_, options)
     if options.renew:
         old = lab.proposal(id_)
-        new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
+        new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **about)
         voted_on, said = renewal_id(old.id), new if isinstance(new, Voted) else None
     else:
         proposal = lab.proposal(id_)
-        said = proposal.vote(
-            options.by or lab.owner, options.choice, options.reason, via="key", in_bulk=in_bulk, **limits
-        )
+        said = proposal.vote(options.by or lab.owner, options.choice, options.reason, via="key", **about)
         voted_on = proposal.id
     run = run_of(voted_on)
     if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
@@ -112,12 +126,22 @@ def _vote_on(lab: Lab, id_: str, options: argparse.Namespace, *, in_bulk: bool =
         return
     proposal = lab.proposal(voted_on)
     print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
+    if proposal.step is not None and proposal.step.corrected_by:
+        print(f"corrected: {proposal.summary}")
     if said and not said.waits:
         print(said)
     elif said:
         state = proposal.run_state
         for note in revision_notes(state, state.proposals[proposal.id], options.by or lab.owner.id):
             print(note)
+
+
+def _new_arguments(lab: Lab, id_: str, options: argparse.Namespace) -> dict[str, Any] | None:
+    proposal = lab.proposal(id_)
+    texts = assignments(options.set, "--set")
+    for name in options.edit:
+        texts[name] = edit_argument(proposal, name, options.by or lab.owner.id)
+    return proposal.typed_arguments(texts) if texts else None
 
 
 def _try(options: argparse.Namespace) -> None:
@@ -132,10 +156,27 @@ def _answer(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
-        result = typed_result(options.result)
-        said = lab.question(options.question).answer(options.by or lab.owner, options.value, "key", result=result)
-        question = lab.question(options.question)
-        print(f"{question.id}: {said or f'{question.state}, {question.answered_by} said {json.dumps(question.value)}'}")
+        if options.all and options.result:
+            raise ValueError("a result belongs to one call; leave out --all or --result")
+        others = _with_same_cause(lab, options.question) if options.all else []
+        _answer_one(lab, options.question, options)
+        for id_ in others:
+            try:
+                _answer_one(lab, id_, options)
+            except AlreadyDecided as late:
+                print(f"{id_}: {late.message}")
+
+
+def _with_same_cause(lab: Lab, id_: str) -> list[str]:
+    handle = lab.question(id_)
+    state = handle.run_state
+    return [other.id for other in with_same_cause(state.questions[handle.id], state.open_questions())]
+
+
+def _answer_one(lab: Lab, id_: str, options: argparse.Namespace) -> None:
+    said = lab.question(id_).answer(options.by or lab.owner, options.value, "key", result=typed_result(options.result))
+    question = lab.question(id_)
+    print(f"{question.id}: {said or f'{question.state}, {question.answered_by} said {json.dumps(question.value)}'}")
 
 
 def _judge(options: argparse.Namespace) -> None:

@@ -19,6 +19,8 @@ from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.machine.explain.dry_runs import marked
+from ...core.machine.state import RunState
+from ...core.machine.steps.doubts import with_same_cause
 from ...core.proposals.proposal import ProposalState, run_of
 from ...core.runs.run import RunStatus
 from ...core.studies.terms import parent_of
@@ -197,16 +199,20 @@ def _inbox(options: argparse.Namespace) -> None:
             return
         found = lab.inbox()
         groups = inbox_groups(found)
+        shown_questions = set[str]()
         for proposal in found:
             if proposal.kind == "tool_call":
                 if proposal.id in groups:
                     state, calls = groups[proposal.id]
                     width = min(console.width, terminal.WIDEST_CARD)
                     console.print(terminal_calls.calls_card(state, calls, width, lab.owner.id, is_full=options.full))
-                    console.print(terminal_calls.vote_command(calls), style="dim", soft_wrap=True)
+                    console.print(terminal_calls.vote_commands(state, calls), style="dim", soft_wrap=True)
                 continue
             if proposal.kind == "question":
-                console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
+                if proposal.id not in shown_questions:
+                    shown_questions |= _print_question(
+                        proposal.run_state, proposal.id, lab.owner.id, is_full=options.full
+                    )
                 continue
             run = lab.open_run(run_of(proposal.id))
             state = run.view.state
@@ -223,6 +229,16 @@ def _inbox(options: argparse.Namespace) -> None:
             console.print(f"hexdag-lab vote {new.renews} approve|reject --renew", style="dim")
         if renewals and not options.expired:
             console.print(f"{len(renewals)} expired, and can be renewed: hexdag-lab inbox --expired", style="dim")
+
+
+def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) -> set[str]:
+    """Print a question, and return the ids of the others that are on its card."""
+    from ...views.render import terminal, terminal_calls
+
+    console, question = screen(), state.questions[id_]
+    card = terminal_calls.doubts_card(state, question, min(console.width, terminal.WIDEST_CARD), is_full=is_full)
+    console.print(card or terminal.question(state, id_, time.time(), viewer))
+    return {other.id for other in with_same_cause(question, state.open_questions())}
 
 
 def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:

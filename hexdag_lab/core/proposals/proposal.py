@@ -398,6 +398,13 @@ class Proposal:
         return Correction(ballot.arguments, ballot.voter, ballot.reason, self.call.tells_model)
 
     @property
+    def decided_call(self) -> ProposedCall | None:
+        """Its call, with the corrected arguments if it has any: only those were approved."""
+        if self.call is None or (correction := self.correction) is None:
+            return self.call
+        return replace(self.call, arguments=correction.applied_to(self.call.arguments))
+
+    @property
     def was_done(self) -> bool:
         """Whether a person has decided that its call gets the result of an earlier one."""
         return self.call is not None and self.state is ProposalState.SUPERSEDED
@@ -420,8 +427,8 @@ class Proposal:
     @property
     def subject(self) -> Subject:
         """What it asks for. The journal has a field for each kind."""
-        if self.call is not None:
-            return CallSubject(self.call)
+        if (call := self.decided_call) is not None:
+            return CallSubject(call)
         if self.steers is not None:
             return Steering(self.steers)
         if self.raises is not None:

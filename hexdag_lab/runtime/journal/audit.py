@@ -100,6 +100,17 @@ class FileChange(NamedTuple):
     diff: str
 
 
+class CorrectedArgument(NamedTuple):
+    """An argument that an approver has changed. Both values are None if the call `is_private`."""
+
+    proposal: str
+    by: str
+    name: str
+    proposed: Any
+    approved: Any
+    is_private: bool
+
+
 class AuditReport(NamedTuple):
     """The result of an audit. `chained`: the first row that the hash chain covers, or 0; `head`: the signed head in the
     store; `outcomes`: by proposal; `missing`: those of the findings that are missing blobs, not changes;
@@ -118,6 +129,7 @@ class AuditReport(NamedTuple):
     missing: tuple[AuditFinding, ...] = ()
     studies: tuple[AuditReport, ...] = ()
     file_changes: tuple[FileChange, ...] = ()
+    corrections: tuple[CorrectedArgument, ...] = ()
     dry_run: bool = False
 
 
@@ -145,7 +157,7 @@ async def audited(
             report = report._replace(notes=(*report.notes, note))
         else:
             report = _with_study(report, part, tuple(audit.against(study)))
-    return report._replace(file_changes=tuple(_file_changes(audit.state)))
+    return report._replace(file_changes=tuple(_file_changes(audit.state)), corrections=tuple(_corrections(audit.state)))
 
 
 def _file_changes(state: RunState) -> Iterator[FileChange]:
@@ -158,10 +170,25 @@ def _file_changes(state: RunState) -> Iterator[FileChange]:
             yield FileChange(proposal.id, title_of(state, proposal), proposal.fix.score_line, diff)
 
 
+def _is_private_call(state: RunState, proposal: Proposal) -> bool:
+    return proposal.call is not None and (proposal.call.is_private or not state.ledger.models.text)
+
+
+def _corrections(state: RunState) -> Iterator[CorrectedArgument]:
+    for proposal in state.proposals.values():
+        if proposal.call is None or (correction := proposal.correction) is None:
+            continue
+        proposed = json.loads(proposal.call.arguments)
+        is_private = _is_private_call(state, proposal)
+        for name, value in correction.values.items():
+            values = (None, None) if is_private else (proposed.get(name), value)
+            yield CorrectedArgument(proposal.id, correction.by, name, *values, is_private)
+
+
 def _change_of(state: RunState, proposal: Proposal) -> str:
     if proposal.fix is not None or (proposal.evidence is not None and proposal.evidence.is_of_file):
         return title_of(state, proposal)
-    if proposal.call is not None and (proposal.call.is_private or not state.ledger.models.text):
+    if _is_private_call(state, proposal):
         return proposal.without_call_text().summary
     return proposal.summary if proposal.kind in ("study", "tool_call") else proposal.changeset.summary
 
@@ -351,6 +378,8 @@ class _Audit:
             if event.seq != row.seq:
                 return AuditFinding(row.seq, f"it has event {event.seq}: rows were removed, inserted or swapped")
             self._look(event)
+            if isinstance(event, ev.StepReached) and event.state == "running":
+                self._action(event)
             self.state = evolve(self.state, event)
             if isinstance(event, ev.BallotCast) and event.ballot.choice is Choice.REQUEST_CHANGES:
                 self.requests.update(requests_of_people(self.state.proposals[event.proposal]))
@@ -503,6 +532,7 @@ class _Audit:
 
     def _ballot(self, event: ev.BallotCast, prefix: str = "") -> None:
         b: Ballot = event.ballot
+        dict(json.loads(b.arguments or "{}"))  # damaged ones are a finding of this row, and not an error later
         if b.choice is Choice.ABSENT and b.via == "lab":
             proof = "made by the lab"
         elif b.via == BY_DEFAULT and b.proof is None:
@@ -510,8 +540,10 @@ class _Audit:
         else:
             m = ms.CastBallot(b.at, event.proposal, b.voter, b.choice, b.reason, b.via, b.nodes, proof=b.proof)
             m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost, in_bulk=b.in_bulk)
+            m = replace(m, arguments=b.arguments, for_all=b.for_all)
             proof = self._signature(event.seq, m, b.at)
-        self.votes.append(_vote(event.proposal, b.voter, prefix + b.choice.value, b.at, b.via, proof, b.proof))
+        said = f"{b.choice.value}, for all" if b.for_all else b.choice.value
+        self.votes.append(_vote(event.proposal, b.voter, prefix + said, b.at, b.via, proof, b.proof))
 
     def _answer(self, event: ev.QuestionAnswered) -> None:
         question = self.state.questions[event.question]
@@ -575,6 +607,15 @@ class _Audit:
         proposal = self.state.proposals[event.proposal]
         if proposal.call is not None and proposal.state is not ProposalState.APPROVED:
             self.wrong(event.seq, f"the call of {proposal.id} was let through without an approval")
+
+    def _action(self, event: ev.StepReached) -> None:
+        correction = event.step.correction
+        if (proposal := self.state.proposals.get(event.request)) is not None:
+            is_approved = correction == proposal.correction
+        else:  # a retry, which has no vote of its own
+            is_approved = correction is None or any(correction == p.correction for p in self.state.proposals.values())
+        if not is_approved:
+            self.wrong(event.seq, f"{event.step.name} ran with other arguments than were approved")
 
     def _version(self, event: ev.VersionCommitted) -> None:
         proposal = self.state.proposals[event.proposal]

@@ -11,6 +11,7 @@ from rich.cells import cell_len, set_cell_size
 from rich.console import Group
 from rich.text import Text
 
+from ...core.base.safe_text import visible
 from ...core.base.wording import counted
 from ...core.machine.explain.dry_runs import marked
 from ..model.wording import clean
@@ -27,9 +28,17 @@ def as_text(report: Any) -> Group:
         lines += [diff(change.diff.removesuffix("\n").split("\n"), None), Text()]
     for id_ in dict.fromkeys(vote.proposal for vote in report.votes):
         lines += [Text(_outcome(report, id_), "bold"), _votes(vote for vote in report.votes if vote.proposal == id_)]
+        lines += [_corrected(argument) for argument in report.corrections if argument.proposal == id_]
     lines += [Text(f"row {seq}: {clean(text, 500)}", "bold red") for seq, text in report.findings]
     lines += [Text(f"note: {clean(text, 500)}", "dim") for text in report.notes]
     return Group(*lines, Text(_verdict(report), "bold"))
+
+
+def _corrected(argument: Any) -> Text:
+    text = f"{argument.by} corrected {argument.name}"
+    if not argument.is_private:
+        text = f"{text}: {argument.proposed!r} → {argument.approved!r}"
+    return Text(f"  {visible(text)}", "yellow")
 
 
 def _votes(votes: Iterable[Any]) -> Text:
@@ -56,6 +65,8 @@ def as_json(report: Any) -> str:
         data["dry_run"] = True
     if report.file_changes:
         data["file_changes"] = [change._asdict() for change in report.file_changes]
+    if report.corrections:
+        data["corrections"] = [argument._asdict() for argument in report.corrections]
     if report.studies:
         data["studies"] = {study.run: {"rows": study.rows, "commits": study.links} for study in report.studies}
     return json.dumps(data, indent=1)

@@ -19,7 +19,7 @@ from ..model.evidence import evidence_data
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html
 from .terminal import study_lines
-from .terminal_calls import remarks_on
+from .terminal_calls import other_values, remarks_on
 from .verdict_card import FRAME, findings_html, fold_html, lines_html, svg_image, verdict_card_html
 
 SAVED = "The change is shown as it was when the cell ran."
@@ -72,10 +72,11 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
 def _call_html(state: RunState, proposal: Proposal, css_class: str) -> str:
     row = tool_calls.call_row(state, proposal, "")
     about = " · ".join(filter(None, [row["item"] and f"item {row['item']}", proposal.id]))
-    arguments = "\n".join(tool_calls.argument_lines(tool_calls.call_of(proposal)))
+    arguments = "\n".join(tool_calls.argument_lines(proposal.decided_call or tool_calls.call_of(proposal)))
     if row["arguments"] is None:
         arguments = "Its arguments are on the live card, because of preview=False."
-    notes = [*(line.plain for line in remarks_on(row)), tool_calls.trust_line(state, [proposal])]
+    remarks = [*other_values(proposal), *remarks_on(row)]
+    notes = [*(line.plain for line in remarks), tool_calls.trust_line(state, [proposal])]
     parts = [
         f"<p><b>{escape(tool_calls.heading_of([proposal]))}</b> · {escape(about)}</p>",
         f'<pre style="white-space:pre-wrap;overflow-wrap:anywhere">{escape(arguments)}</pre>',

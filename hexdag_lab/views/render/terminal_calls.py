@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Sequence
 
@@ -10,37 +11,89 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
+from ...core.base.safe_text import visible
+from ...core.base.word_diff import compare_words
 from ...core.base.wording import duration
+from ...core.machine.proposals.call_ballots import why_not_editable
 from ...core.machine.state import RunState
+from ...core.machine.steps.doubts import with_same_cause
 from ...core.proposals.proposal import Proposal
-from ..model.tool_calls import argument_lines, call_of, call_row, heading_of, trust_line
+from ...core.runs.question import WAS_DONE, Question
+from ...core.runs.steps import MAX_ARGUMENTS, call_text
+from ..model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
 from ..model.tool_data import ToolCallRow
 
 MAX_ROWS = 8  #: with a vote each, they fit into 25 lines
+MAX_DIFFERING_ROWS = 3  #: which also have what was done
 _STYLES = {"approve": "green", "reject": "red", "request_changes": "red"}
-_VERBS = {"approve": "approves", "reject": "rejects", "request_changes": "asks for changes", "abstain": "abstains"}
+_VERBS = {
+    "approve": "approves",
+    "reject": "rejects",
+    "request_changes": "asks for changes",
+    "abstain": "abstains",
+    WAS_DONE: "says that it was done",
+}
 
 
 def calls_card(
     state: RunState, proposals: Sequence[Proposal], width: int, viewer: str, *, is_full: bool = False
 ) -> Panel:
     """Return one card for a node's calls of a tool."""
-    shown = proposals if is_full else proposals[:MAX_ROWS]
+    most = MAX_DIFFERING_ROWS if any(call_of(one).earlier for one in proposals) else MAX_ROWS
+    listed = sorted(proposals, key=_is_reworded)  # those that one answer cannot settle come first
+    shown = listed if is_full else listed[:most]
     table = Table.grid(padding=(0, 2, 0, 0))
     table.add_column(overflow="fold", max_width=width // 2)
     table.add_column(overflow="fold")
     for proposal in shown:
         row = call_row(state, proposal, viewer)
         name = Text.assemble((proposal.id, "dim"), row["item"] and f" item {row['item']}")
-        arguments = Text(", ".join(argument_lines(call_of(proposal))) or "no arguments", "bold")
-        table.add_row(name, Group(arguments, *remarks_on(row)))
+        call = proposal.decided_call or call_of(proposal)
+        arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")
+        if _is_reworded(proposal):  # the difference says it all
+            row["why_person"], row["done_before"] = "", []
+        table.add_row(name, Group(arguments, *other_values(proposal), *remarks_on(row)))
     parts: list[RenderableType] = [table]
     if more := len(proposals) - len(shown):
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
+    if reworded := sum(map(_is_reworded, proposals)):
+        verb = "differs" if reworded == 1 else "differ"
+        parts.append(Text(f"{reworded:,} {verb} from what was done only in wording. Approving acts again.", "yellow"))
     if trust := trust_line(state, proposals):
         parts.append(Text(trust, "dim"))
     title = Text(heading_of(proposals), "bold")
     return Panel(Group(*parts), title=title, title_align="left", width=width, border_style="yellow")
+
+
+def _is_reworded(proposal: Proposal) -> bool:
+    earlier = call_of(proposal).earlier
+    return not proposal.terminal and earlier is not None and earlier.is_reworded
+
+
+def _fields(arguments: str) -> dict[str, str]:
+    values = json.loads(arguments or "{}")
+    return {name: visible(f"{name}={json.dumps(value, ensure_ascii=False)}") for name, value in values.items()}
+
+
+def other_values(proposal: Proposal) -> list[Text]:
+    """Return a call's injected data, and how it differs from what was done, or was proposed."""
+    call = call_of(proposal)
+    lines = [Text(f"with {field}") for field in _fields(call.injected).values()]
+    if proposal.correction is not None:
+        lines += _differing("proposed", call.arguments, proposal.correction.applied_to(call.arguments))
+    elif call.earlier is not None:
+        lines += _differing("was done", call.earlier.arguments, call.arguments)
+    return lines
+
+
+def _differing(label: str, before: str, after: str) -> list[Text]:
+    lines, new = [], _fields(after)
+    for name, old in _fields(before).items():
+        if old != new.get(name):
+            stretches = compare_words(old, new.get(name, ""))[0]
+            words = ((each.text, "underline" if each.is_changed else "") for each in stretches)
+            lines.append(Text.assemble(f"{label}: ", *words, style="yellow"))
+    return lines
 
 
 def remarks_on(row: ToolCallRow) -> list[Text]:
@@ -58,7 +111,43 @@ def remarks_on(row: ToolCallRow) -> list[Text]:
     return [line for line in lines if line]
 
 
-def vote_command(proposals: Sequence[Proposal]) -> str:
-    """Return the command that decides some calls."""
+def vote_commands(state: RunState, proposals: Sequence[Proposal]) -> str:
+    """Return the commands that decide some calls, a line for each."""
     ids = proposals[0].id if len(proposals) == 1 else "ID[,ID…]"
-    return f"hexdag-lab vote {ids} approve|reject|request_changes --reason TEXT"
+    lines = []
+    if reworded := next(filter(_is_reworded, proposals), None):
+        lines.append(f"hexdag-lab vote {reworded.id} '{WAS_DONE}' --all")
+    if any(call_of(one).earlier and not _is_reworded(one) for one in proposals):
+        lines.append(f"hexdag-lab vote {ids} '{WAS_DONE}'")
+    lines.append(f"hexdag-lab vote {ids} approve|reject|request_changes --reason TEXT")
+    refusals = [why_not_editable(state, proposals[0], voter) for voter in state.seats]  # any may vote here, with --by
+    if None in refusals:
+        lines.append(f"hexdag-lab vote {ids.removesuffix('[,ID…]')} approve --set NAME=VALUE | --edit NAME")
+    elif any(refused and refused.rule == "needs-edited" for refused in refusals):
+        lines.append("To correct such a call, its tool needs hx.tool(edited=…).")
+    return "\n".join(lines)
+
+
+def doubts_card(state: RunState, question: Question, width: int, *, is_full: bool) -> Group | None:
+    """Return one card for all calls that are in doubt for one cause; None unless there are several."""
+    requests = {each.id for each in (question, *with_same_cause(question, state.open_questions()))}
+    steps = [entry for entry in state.steps.waiting_in(question.node) if entry.request in requests]
+    if len(steps) < 2 or not question.ask.cause:
+        return None
+    table = Table.grid(padding=(0, 2, 0, 0))
+    table.add_column(overflow="fold", max_width=width // 2)
+    table.add_column(overflow="fold")
+    for step in steps if is_full else steps[:MAX_ROWS]:
+        item = item_name(step.intent.place.item)
+        call = Text(call_text(step.intent.name, step.arguments, MAX_ARGUMENTS), "bold")
+        injected = (Text(f"with {field}") for field in _fields(step.intent.injected).values())
+        table.add_row(Text.assemble((step.request, "dim"), item and f" item {item}"), Group(call, *injected))
+    parts: list[RenderableType] = [Text(visible(f"{question.ask.doubt}."), "yellow"), table]
+    if more := len(steps) - table.row_count:
+        parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
+    title = Text(f"Were these {len(steps):,} calls of {question.node} done?", "bold")
+    card = Panel(Group(*parts), title=title, title_align="left", width=width, border_style="yellow")
+    commands = [f"hexdag-lab answer {question.id} '{option}' --all" for option in question.ask.options]
+    if len(requests) > 1:
+        commands.append("Without --all, the answer is for one call, and can have --result JSON.")
+    return Group(card, Text("\n".join(commands), "dim"))

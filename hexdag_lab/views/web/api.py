@@ -22,7 +22,9 @@ from tornado.web import RequestHandler, stream_request_body
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
+from ...core.machine.proposals.call_ballots import why_not_editable
 from ...core.machine.state import RunState
+from ...core.proposals.corrections import editable_arguments
 from ...core.votes.ballot import choice_of
 from ...lab import Lab
 from ...lab.proposal import BallotOptions, ProposalHandle, Voted
@@ -245,6 +247,9 @@ def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, 
     card = {**decision(state, shown, time.time(), agent), "live": True}
     if shown.call is not None:
         card["step"] = step_data(shown.call)
+        card["editable"] = {} if why_not_editable(state, shown, agent) else editable_arguments(shown.call)
+        if (earlier := shown.call.earlier) is not None:
+            card["earlier"] = {"arguments": json.loads(earlier.arguments or "null"), "is_reworded": earlier.is_reworded}
         made[proposal.id] = state, card
     return card
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -87,3 +88,11 @@ def shared_question(current: ScopePass, doubt: Doubt) -> Question | None:
     state, cause = current.state, _cause_of(current, doubt)
     same = (each for each in state.questions.values() if (each.node, each.ask.cause) == (current.node, cause))
     return next((each for each in same if each.by or each.id in state.steps.waits.values()), None)
+
+
+def with_same_cause(question: Question, questions: Iterable[Question]) -> list[Question]:
+    """Return the other questions that share a card with one."""
+    if not question.ask.cause:
+        return []
+    others = (each for each in questions if each.node == question.node and each.id != question.id)
+    return [each for each in others if (each.ask.cause, each.ask.options) == (question.ask.cause, question.ask.options)]

@@ -116,6 +116,8 @@ class AnnouncedCall(AnnouncedStep):
         may_say_yes = proposal is not None and (not proposal.terminal or proposal.state is ProposalState.APPLIED)
         if may_say_yes and not self._has_code_of(asked):
             return None
+        if proposal and proposal.call and not proposal.terminal and self.intent.has_edited > proposal.call.has_edited:
+            return None  # the user has added `edited=` in order to correct this very call
         return asked if self.current.stands(asked) else None
 
     def _has_code_of(self, earlier: StepEntry) -> bool:

@@ -21,7 +21,7 @@ from .announced import drop, is_decided
 from .evolve_steps import has_ended
 from .record import StepEntry
 
-_DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn)
+_DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
 
 def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
