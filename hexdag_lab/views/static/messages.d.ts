@@ -234,8 +234,12 @@ export interface DoVoteAll {
   n: number;
   act: "vote_all";
   proposals: [string, string][];
-  choice?: "approve" | "reject" | "request_changes" | "abstain";
+  choice?: "approve" | "reject" | "request_changes" | "abstain" | "it was done";
   reason?: string;
+  edits?: {
+    [k: string]: string;
+  };
+  for_all?: boolean;
 }
 /**
  * Run the proposed nodes once before the vote.
@@ -271,6 +275,7 @@ export interface DoAnswer {
   value: string;
   seen: number;
   result?: string;
+  others?: [string, number][];
 }
 /**
  * Replace a proposal by one with only the nodes `kept`, and with `values` as node, parameter and text.
@@ -716,6 +721,11 @@ export interface ItemTablePage {
     [k: string]: number;
   };
   changed: ChangedSince | null;
+  actions: ChangedActions | null;
+  filters: {
+    [k: string]: string;
+  };
+  dry_run: string;
   notes: string[];
 }
 /**
@@ -724,7 +734,7 @@ export interface ItemTablePage {
 export interface ItemColumn {
   id: string;
   head: string;
-  part: "item" | "result" | "steps";
+  part: "change" | "item" | "result" | "steps";
   is_number: boolean;
   is_shown: boolean;
   empty?: number;
@@ -754,6 +764,35 @@ export interface ChangedSince {
   count: number | null;
   summary: string;
 }
+/**
+ * Those of a node. `gaps` say what was not compared, and `more` counts the changes that are not listed.
+ */
+export interface ChangedActions {
+  node: string;
+  since: string;
+  headline: string;
+  details: string[];
+  gaps: string[];
+  rows: ChangedAction[];
+  more: number;
+}
+/**
+ * `key` is that of its item, and `fields` are its arguments.
+ */
+export interface ChangedAction {
+  key: string;
+  tool: string;
+  change: "added" | "dropped" | "changed" | "text";
+  fields: ItemField[];
+}
+/**
+ * `name` is empty for a value without fields. `before` is null unless it has changed.
+ */
+export interface ItemField {
+  name: string;
+  text: string;
+  before: string | null;
+}
 export interface OpenedItem {
   position: number;
   key: string;
@@ -763,14 +802,8 @@ export interface OpenedItem {
   failure: ItemFailure | null;
   has_steps: boolean;
   old: OldItem | null;
-}
-/**
- * `name` is empty for a value without fields. `before` is null unless it has changed.
- */
-export interface ItemField {
-  name: string;
-  text: string;
-  before: string | null;
+  actions: ChangedAction[];
+  warnings: string[];
 }
 export interface ItemFailure {
   error: string;
@@ -1426,6 +1459,8 @@ export interface FixData {
 }
 /**
  * The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
+ *
+ * `reworded` has the ids of those that the viewer can settle with one "it was done".
  */
 export interface ToolCallsData {
   key: string;
@@ -1434,28 +1469,29 @@ export interface ToolCallsData {
   rows: ToolCallRow[];
   more: number;
   trust: string;
+  reworded: string[];
 }
 /**
- * A call of a tool, as one viewer may see it.
+ * A call that is put to the vote.
  *
  * Attributes:
- *     id: That of its proposal.
- *     item: Empty outside a map.
- *     item_preview: The beginning of that item, while the call waits and if screens may show it.
- *     arguments: Null if the viewer may not read them.
  *     why_person: Why only people decide it, if the policy would not say so.
- *     done_before: If it is off the record, the actions that have run before it.
- *     status: Its outcome; or else whom it waits for, unless that is the viewer.
+ *     done_before: If it differs from what was done, the actions that have run before it.
+ *     status: Its outcome; or else whom it waits for, unless the viewer's yes decides it.
  *     deadline: When the policy decides it, in unix seconds.
  *     barred: Why the viewer cannot vote on it.
  *     has_voted: Whether the viewer has, so that "all" leaves it out.
  *     advice: Says so if the viewer's vote cannot decide it.
+ *     is_repeat: Whether it takes the vote "it was done".
+ *     why_no_edit: Why the viewer cannot correct it.
  */
 export interface ToolCallRow {
   id: string;
   item: string;
-  item_preview?: string;
+  item_fields?: FieldData[];
   arguments: ArgumentData[] | null;
+  injected: FieldData[];
+  at: number;
   why_person: string;
   done_before: string[];
   votes: CallVote[];
@@ -1464,14 +1500,29 @@ export interface ToolCallRow {
   barred: string;
   has_voted: boolean;
   advice: string;
+  is_repeat: boolean;
+  why_no_edit: string;
+}
+/**
+ * A field of an item, or of injected data. A value without fields has no `name`.
+ */
+export interface FieldData {
+  name: string;
+  text: string;
 }
 /**
  * An argument in full, with its invisible characters written out.
+ *
+ * Attributes:
+ *     before: If it differs, what was done earlier; or, after a correction, what was proposed.
+ *     draft: If the viewer can edit it, the text with which its field begins.
  */
 export interface ArgumentData {
   name: string;
   text: string;
   is_number: boolean;
+  before?: string;
+  draft?: string;
 }
 /**
  * A ballot on a call.
