@@ -6,6 +6,17 @@ from ..core.base.errors import Refused
 from ..core.base.wording import listed
 from ..core.machine.state import RunState
 from ..core.runs.dry_run import DryRun
+from ..worker.steps.dry_guards import is_loading_dry_run
+from ..worker.steps.dry_listing import dry_scope, is_dry_child
+
+
+def check_may_start_real_run() -> None:
+    """Raise `Refused` if the caller is the code of a dry run. The workers of a real run would know nothing of that."""
+    if is_loading_dry_run.is_set():
+        fix = 'move that line below `if __name__ == "__main__":`'
+        raise Refused("this file is loaded for a dry run, but starts a real run", rule="dry-run", fix=fix)
+    if is_dry_child() or dry_scope() is not None:
+        raise Refused("a dry run cannot start a real run", rule="dry-run", fix="give that run dry_run=True too")
 
 
 def check_same_kind(state: RunState, wanted: DryRun | None, *, flag: str, new_run: str) -> None:

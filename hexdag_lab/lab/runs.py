@@ -35,6 +35,7 @@ from .agents.invitation import seat_guests, share_catalog
 from .agents.seats import seats_of
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
+from .dry_runs import check_may_start_real_run
 from .file_check import check_files
 from .kernel import keep_app_globals
 from .repeated_runs import warn_of_repeats
@@ -63,6 +64,8 @@ def start(
     """Start a run of a shipped graph, and return its id.
 
     `done` has the results that the run begins with, and `known` says how they were made."""
+    if dry_run is None:
+        check_may_start_real_run()
     results = FrozenDict(done or {})
     to_run = [entry.spec for name, entry in dag.entries.items() if name not in results]
     connection.shipping.check_python(run_id or "to start", to_run)

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import inspect
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
@@ -38,7 +38,7 @@ from .calls import (
 )
 from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend
-from .failures import failure_of
+from .failures import ExplainedFailure, failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
 from .maps.identity import ContentIds
@@ -60,6 +60,7 @@ from .safepoint import Displaced, SafePoints, driven
 from .services import Services as Services
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
+from .steps.dry_guards import guarding
 from .steps.scope import AttemptSteps, InputIds, StepScope, current_scope
 from .unnamed_code import offer_helpers
 
@@ -89,6 +90,17 @@ def execute(
     if missing := {name for name, outcome in upstream.items() if not outcome.ok}:
         _report_lost_inputs(task, missing, say)
         return NOTHING
+    if task.effects and task.dry_run is not None:
+        say(ms.Started(time.time(), task.node, task.fence, world.worker))
+        say(ms.Skipped(time.time(), task.node, task.fence, 0.0, "it has effects=True, and this is a dry run"))
+        return NOTHING
+    with guarding(task):
+        return _run_attempt(task, code, upstream, say, world)
+
+
+def _run_attempt(
+    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, world: Services
+) -> AttemptOutcome:
     cell = Cell(task, say) if task.in_notebook else NoCell()
     if world.threads is not None:
         world.threads.find_libraries()  # not the node's work
@@ -107,8 +119,6 @@ def execute(
         calls = None if world.answers is None else calls_of(task, say, world, is_private=True)
         points = SafePoints(task, world.worker, say, world.answers)
         try:
-            if task.effects and task.dry_run is not None:
-                raise Skip("it has effects=True, and this is a dry run")
             with recording_loading(calls, world):
                 loaded = with_own_agents(load(code, task.code.partition(".")[0]), code, task, say)
             began = time.perf_counter()  # the imports of a new worker are not the node's work
@@ -145,7 +155,8 @@ def execute(
                 )  # fmt: skip
                 with imports, watch, recording_steps(scope, world):
                     if task.each is None:
-                        value = _called(loaded, task, arguments, ctx, world, watch)
+                        with _explaining_stand_ins(scope, arguments):
+                            value = _called(loaded, task, arguments, ctx, world, watch)
                     else:
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, say)
                 took = max(0.0, seconds() - scope.waited())
@@ -322,6 +333,16 @@ def _node_scope(
     if task.confined is None:
         attempt.notify = say
     return StepScope(attempt, world.broker if calls is None else calls.scope)
+
+
+@contextmanager
+def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        if scope.attempt.task.dry_run is None or isinstance(error, Skip):
+            raise
+        raise ExplainedFailure(scope.stand_ins.explain(failure_of(error), arguments)) from None
 
 
 def _called(

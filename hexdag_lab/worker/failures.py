@@ -36,17 +36,21 @@ MAX_CAUSES = 5  #: chained exceptions that are shown
 MAX_WAIT = 1e9  #: seconds of a `Retry-After`
 
 
-class ItemsFailed(Exception):
-    """Ends the attempt of a map, with the failure that names its failed items."""
+class ExplainedFailure(Exception):
+    """Ends an attempt with a failure that is described already."""
 
     def __init__(self, failure: Failure) -> None:
         self.failure = failure
         super().__init__(failure)
 
 
+class ItemsFailed(ExplainedFailure):
+    """Ends the attempt of a map, with the failure that names its failed items."""
+
+
 def failure_of(error: BaseException) -> Failure:
     """An exception as data, with the traceback of the user's own lines."""
-    if isinstance(error, ItemsFailed):
+    if isinstance(error, ExplainedFailure):
         return error.failure
     final = isinstance(error, NoRetry)
     if isinstance(error, NoRetry) and error.error is not None:

@@ -18,8 +18,10 @@ from ...core.dag.code.display.export import HOW_TO_RUN
 from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
+from ...core.runs.dry_run import dry_run_of
 from ...core.studies.terms import parent_of
 from ...lab import Lab, Run
+from ...lab.dry_runs import check_same_kind
 from ...lab.file_check import checked_state
 from ...lab.inputs import check_input_names, missing_inputs, read_inputs
 from ...lab.lab import connection_of
@@ -27,6 +29,7 @@ from ...lab.results import listed
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ...worker.results import values
+from ...worker.steps.dry_guards import loading_for
 from ..loading import load_with_module
 from ..one_line import one_line
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
@@ -44,6 +47,10 @@ def add(commands: Commands) -> None:
     run.add_argument("--run-id", default=None, help=text)
     run.add_argument("--retry", action="store_true", help="if that run exists and has failed, retry its failed nodes")
     run.add_argument("--input", action="append", default=[], metavar="NAME=VALUE", help=INPUT)
+    text = "list the actions of marked tools, and run none; model calls are real and paid"
+    run.add_argument("--dry-run", action="store_true", help=text)
+    text = "with --dry-run, a host that may get POST, PUT, PATCH and DELETE requests; repeatable"
+    run.add_argument("--allow", action="append", default=[], metavar="HOST", help=text)
     attach = commands.add("attach", _attach, "continue a run whose process has ended, or watch a run", "run")
     attach.add_argument("--pool", **POOL)
 
@@ -54,7 +61,10 @@ def _run(options: argparse.Namespace) -> int:
     from ...views.render import terminal
     from ..follow_study import follow_with_studies
 
-    dag, module = load_with_module(options.target, Dag, "dag")
+    if options.allow and not options.dry_run:
+        raise ValueError("--allow is for a dry run, and a real run may reach any host; add --dry-run, or leave it out")
+    with loading_for(dry_run_of(options.dry_run, options.allow)):
+        dag, module = load_with_module(options.target, Dag, "dag")
     inputs = read_inputs(dag, dict(map(pair, options.input)))
     inputs = _inputs_in_file(module, dag, inputs) | inputs
     console, id_ = screen(), None if options.run_id is None else dated(options.run_id)
@@ -65,7 +75,7 @@ def _run(options: argparse.Namespace) -> int:
         pool=options.pool, store=options.store
     ) as lab:  # if a service leads the lab, the run continues after this process
         try:
-            run = lab.start(dag, inputs=inputs, run_id=id_)
+            run = lab.start(dag, inputs=inputs, run_id=id_, dry_run=options.dry_run, allow=options.allow)
         except Refused as refused:
             if refused.rule != "run-exists" or id_ is None:
                 raise
@@ -128,6 +138,7 @@ def _has_ended(options: argparse.Namespace, id_: str, dag: Dag, inputs: dict[str
             return False
         if any(parent_of(study.id) == id_ and not study.led for study in lab.open_studies()):
             return False
+        _check_kind(lab, id_, options)
         run = lab.open_run(id_)
         differs = _warn_if_different(lab, run, dag, inputs, options.target)
         _traces(run)
@@ -139,11 +150,17 @@ def _has_ended(options: argparse.Namespace, id_: str, dag: Dag, inputs: dict[str
 
 def _continued(lab: Lab, id_: str, dag: Dag, inputs: dict[str, Any], options: argparse.Namespace) -> Run:
     """An existing run. This process continues it if its own one has ended."""
+    _check_kind(lab, id_, options)
     run = lab.attach(id_)
     _warn_if_different(lab, run, dag, inputs, options.target)
     if options.retry and run.resting and run.status != "SUCCEEDED":
         run.retry()
     return run
+
+
+def _check_kind(lab: Lab, id_: str, options: argparse.Namespace) -> None:
+    wanted = dry_run_of(options.dry_run, options.allow)
+    check_same_kind(connection_of(lab).read(id_), wanted, flag="--dry-run", new_run="pass another --run-id, or none")
 
 
 def _warn_if_different(lab: Lab, run: Run, dag: Dag, inputs: dict[str, Any], target: str) -> bool:

@@ -29,9 +29,9 @@ def hook_requests(adapters: Any) -> None:
         recorder = current_recorder()
         if recorder is None or not _may_be_call(request):
             return real_send(adapter, request, *args, **kwargs)
-        buffered = _buffer(request)
+        buffered = buffer_request(request)
         headers = {name: _as_text(value) for name, value in request.headers.items()}
-        if (call := TappedCall.begin(recorder, request.url, headers, _as_bytes(buffered.body))) is None:
+        if (call := TappedCall.begin(recorder, request.url, headers, as_bytes(buffered.body))) is None:
             return real_send(adapter, buffered, *args, **kwargs)
         response = exchange(call, send_content)
         if response.original is None:
@@ -51,17 +51,17 @@ def _may_be_call(request: Any) -> bool:
     return isinstance(request.body, str | bytes) or "json" in _as_text(request.headers.get("content-type", ""))
 
 
-def _buffer(request: Any) -> Any:
+def buffer_request(request: Any) -> Any:
     """Return the request with its body in memory. The user's own keeps its file, which a redirect rewinds."""
     body = request.body
     if isinstance(body, str | bytes | bytearray | memoryview):
         return request
     copy = request.copy()
-    copy.body = _as_bytes(body.read()) if hasattr(body, "read") else b"".join(map(_as_bytes, body))
+    copy.body = as_bytes(body.read()) if hasattr(body, "read") else b"".join(map(as_bytes, body))
     return copy
 
 
-def _as_bytes(data: str | bytes) -> bytes:
+def as_bytes(data: str | bytes) -> bytes:
     return data.encode(errors="replace") if isinstance(data, str) else bytes(data)
 
 

@@ -71,7 +71,7 @@ class Invocation:
 
     def _check_place(self) -> None:
         scope, name, function = self._scope, self._call.name, self._call.function
-        if self._is_action and scope.outer is not None and not scope.call:
+        if self._is_action and scope.is_read_only:
             text = f"{scope.tool} is read_only, so it may run again, but it calls the action {name}"
             raise NotAllowed(text, rule="step", fix=f"remove read_only=True from {scope.tool}")
         if self._is_action and scope.item_content is None:

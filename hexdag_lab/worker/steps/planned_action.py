@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import os
 from functools import partial
 from types import FunctionType
+from typing import Any
 
 from ...core.base.errors import NotAllowed
+from ...core.base.secrets import secrets_among
 from ...core.runs.steps import StepKind, StepOutcome
 from ...model_calls.attempt_calls import CallScope
 from ...model_calls.tickets import StepTicket
+from .arguments import text_of
 from .bound_call import BoundCall
+from .dry_listing import HeldCall, tell_parent
 from .invocation import Invocation
 from .outcomes import ToolEnding, outcome_of
 from .scope import StepScope
@@ -43,7 +48,7 @@ class PlannedAction(Invocation):
         if isinstance(ending.error, Exception):  # most frameworks show it only to the model
             kind = type(ending.error).__name__
             self._scope.stand_ins.errors[kind] = self._name
-            self._attempt.log_once(f"the dry_run= of {self._name} has raised {kind}")
+            self._attempt.warn_once(f"the dry_run= of {self._name} has raised {kind}")
         return ending
 
     def _default_result(self, call: BoundCall) -> str | None:
@@ -65,3 +70,18 @@ class PlannedAction(Invocation):
     async def _dry_run(self) -> ToolEnding:
         self._attempt.has_used_dry_run = True
         return await self._execute(self._call)
+
+
+def plan_in_child(call: BoundCall) -> Any:
+    """List an action in a child process of a dry run, and return what its stand-in returns."""
+    identity = call.identify()
+    arguments, _ = text_of(identity.arguments, secrets_among(os.environ))
+    needs_vote = call.needs_vote(log=lambda text: None)
+    if not tell_parent(HeldCall("planned", identity.name, arguments, identity.digest, needs_vote)):
+        text = (
+            f"{call.name} has not run, because a node or an item of a dry run has started this process, and has ended"
+        )
+        raise NotAllowed(text, rule="dry-run", fix="start a new process")
+    if call.options.dry_run is None:
+        return default_result(call)
+    return call.dry_run()

@@ -181,6 +181,8 @@ class StepScope:
         requests: Inside an action, those that it has sent.
         action_errors: What the actions that it has called have raised. Each has its own record.
         tries: By idempotency key, how often it has run an action.
+        child_file: In a dry run, where its child processes list their calls.
+        at_end: What is called when its code has ended, while it can still take steps.
     """
 
     attempt: AttemptSteps
@@ -200,6 +202,8 @@ class StepScope:
     requests: list[SentRequest] | None = None
     action_errors: list[BaseException] = field(default_factory=list)
     tries: Counter[str] = field(default_factory=Counter)
+    child_file: str = ""
+    at_end: list[Callable[[], None]] = field(default_factory=list)
 
     @cached_property
     def stand_ins(self) -> StandInUse:
@@ -210,6 +214,11 @@ class StepScope:
     def root(self) -> StepScope:
         """The pass of its node or item."""
         return self if self.outer is None else self.outer.root
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether it is the inside of a read-only tool."""
+        return self.outer is not None and not self.call
 
     @property
     def calls(self) -> CallScope | None:
@@ -228,7 +237,11 @@ class StepScope:
         """Run the code of a node or an item. Afterwards, its threads take no further step."""
         try:
             with in_scope(self.recorder, self):
-                yield
+                try:
+                    yield
+                finally:
+                    while self.at_end:
+                        self.at_end.pop(0)()
         finally:
             self.is_over = True
             self._withdraw_requests()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
@@ -63,25 +63,31 @@ class StandInUse:
     Attributes:
         defaults: The tools that have returned `DONE`.
         errors: By the class of an error, the tool whose stand-in has raised it.
+        refusal: That of its latest refused request. An SDK reports it as a failed connection.
     """
 
     defaults: set[str] = field(default_factory=set)
     errors: dict[str, str] = field(default_factory=dict)
+    refusal: str = ""
 
     def explain(self, failure: Failure, inputs: object) -> Failure:
         """Return the failure of that pass, with advice if a real run might not have it."""
         if failure.kind == NotAllowed.__name__:
             return failure
+        remarks = [f"({remark})" for remark in self._remarks(failure, inputs)]
+        return replace(failure, message=" ".join([failure.message, *remarks]).lstrip())
+
+    def _remarks(self, failure: Failure, inputs: object) -> Iterator[str]:
         if failure.kind in self.errors:
-            advice = f"raised by the dry_run= of {self.errors[failure.kind]}"
-        elif self.defaults:
-            tools = listed(sorted(self.defaults))
-            advice = f'in this dry run, {tools} returned "{DONE}"; if the code needs more, {GIVE_STAND_IN}'
+            yield f"raised by the dry_run= of {self.errors[failure.kind]}"
+            return
+        if self.refusal and self.refusal not in failure.message:
+            yield self.refusal
+        fix = f"if the code needs more, {GIVE_STAND_IN}"
+        if self.defaults:
+            yield f'in this dry run, {listed(sorted(self.defaults))} returned "{DONE}"; {fix}'
         elif _holds_default(inputs):
-            advice = f'its input has "{DONE}", as actions return in a dry run; if the code needs more, {GIVE_STAND_IN}'
-        else:
-            return failure
-        return replace(failure, message=f"{failure.message} ({advice})".lstrip())
+            yield f'its input has "{DONE}", which an action returns in a dry run; {fix}'
 
 
 def _holds_default(value: object, depth: int = 0) -> bool:

@@ -7,23 +7,31 @@ import os
 import threading
 import warnings
 from collections.abc import Callable
-from functools import wraps
+from functools import partial, wraps
 from types import FunctionType
 from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.base.field_types import brief
+from ...core.dag.followers import followers
 from ...new_interpreter import INSIDE
 from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
+from .dry_guards import dry_attempts, install_guards, is_loading_dry_run
+from .dry_listing import is_dry_child
+from .dry_requests import reading
 from .invocation import Invocation, closures_of_nodes
-from .planned_action import PlannedAction
+from .planned_action import PlannedAction, plan_in_child
 from .scope import StepScope, current_scope
+from .stand_ins import GIVE_STAND_IN
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 only_runs_nodes = threading.Event()  #: set in a worker's process, where no code of the user's is outside of a node
+
+if is_dry_child():  # a program that a dry run has started
+    install_guards()
 
 
 class _Options(TypedDict, total=False):
@@ -55,7 +63,7 @@ def tool(
     """Mark a function as a tool. In a run, each of its calls is recorded, and acts once.
 
     Put it directly on the function, below a framework's own decorator. Outside of a node it is the plain function,
-    except that a call which needs a vote is refused.
+    except that a call which needs a vote is refused, and so is any action while a dry run follows the notebook.
 
     A tool cannot be a generator, and a read-only tool cannot call an action. A call that needs a vote can have 100,000
     characters of arguments, and an item that repeats a rejected call twenty times fails. If a result cannot be pickled,
@@ -132,11 +140,12 @@ def call_tool(
     function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Any:
     call = BoundCall(function, name, options, args, kwargs)
-    if _needs_stand_in(call):
-        return call.dry_run()
+    if stand_in := _stand_in_for(call):
+        return stand_in()
     scope = _scope_for(call)
     if scope is None:
-        return call.run()
+        with reading(call):
+            return call.run()
     return _invocation(call, scope, is_async=False).run_blocking().result()
 
 
@@ -144,12 +153,13 @@ async def call_async_tool(
     function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Any:
     call = BoundCall(function, name, options, args, kwargs)
-    if _needs_stand_in(call):
-        value = call.dry_run()
+    if stand_in := _stand_in_for(call):
+        value = stand_in()
         return await value if inspect.isawaitable(value) else value
     scope = _scope_for(call)
     if scope is None:
-        return await call.run()
+        with reading(call):
+            return await call.run()
     ending = await _invocation(call, scope, is_async=True).run()
     return ending.result()
 
@@ -160,14 +170,20 @@ def _invocation(call: BoundCall, scope: StepScope, *, is_async: bool) -> Invocat
     return PlannedAction(call, scope, is_async=is_async)
 
 
-def _needs_stand_in(call: BoundCall) -> bool:
-    """A check or a study runs a file many times, so none of its actions runs, not even in a lab of its own."""
-    if call.options.read_only or not os.environ.get(INSIDE):
-        return False
+def _stand_in_for(call: BoundCall) -> Callable[[], Any] | None:
+    """Return what answers for an action in a process that runs none, not even in a lab of its own.
+
+    That is the child of a dry run, and a check or a study, which runs a file many times."""
+    if call.options.read_only:
+        return None
+    if is_dry_child():
+        return partial(plan_in_child, call)
+    if not os.environ.get(INSIDE):
+        return None
     if call.options.dry_run is None:
         text = f"would call {call.name}(…), but a check or a study runs no action"
-        _refuse(text, "give the tool a stand-in with hx.tool(dry_run=…)")
-    return True
+        _refuse(text, GIVE_STAND_IN)
+    return call.dry_run
 
 
 def _scope_for(call: BoundCall) -> StepScope | None:
@@ -179,9 +195,17 @@ def _scope_for(call: BoundCall) -> StepScope | None:
         return None
     if scope is not None:
         scope.raise_if_ended()
-    if scope is not None or only_runs_nodes.is_set():
+    # On the inline pool, a node can hand its work to a thread that it has not started.
+    may_serve_dry_run = bool(dry_attempts) and threading.current_thread() is not threading.main_thread()
+    if scope is not None or only_runs_nodes.is_set() or may_serve_dry_run:
         fix = "call it from the node's own code, or from a thread or task that the node starts and waits for"
         _refuse(f"{call.name} has not run, because it was called where no running node or item is known", fix)
+    if is_loading_dry_run.is_set():
+        fix = 'call it in a node, or below `if __name__ == "__main__":`'
+        _refuse(f"{call.name} has not run, because its file is loaded for a dry run", fix)
+    if draft := next((run.run_id for run in followers if run.is_dry_run), None):
+        fix = f"call it in a node to have it listed, or call {call.name}.__wrapped__(…) to really run it"
+        _refuse(f"{call.name} has not run, because the dry run {draft} follows this notebook", fix)
     if call.needs_vote(log=lambda text: None):
         fix = f"call it in a node, or call {call.name}.__wrapped__(…) to test it without a vote"
         _refuse(f"{call.name} has not run, because this call needs a vote, and is made outside of a node", fix)

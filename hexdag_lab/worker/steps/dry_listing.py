@@ -1,0 +1,136 @@
+"""Lists what a dry run has held back where no `Invocation` could: a request, or a call in a child process.
+
+A child has no link to the lab. It appends its calls to a file, which its parent reads when the node or item ends.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import tempfile
+import threading
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from ...core.runs.dry_run import DryRun
+from ...core.runs.steps import StepKind, StepOutcome, step_key
+from ...model_calls.exchange import wait
+from ...model_calls.waits import ToolEnded
+from .arguments import digest_of
+from .scope import StepScope, current_scope
+
+CHILD_FILE = "HEXDAG_LAB_DRY_RUN"  #: the variable that marks a child process of a dry run, with the path of its file
+ENDED = "-"  #: in place of that path, if the node or item was over when the child began
+_making_file = threading.Lock()
+
+
+class HeldCall(NamedTuple):
+    """A planned action, or a refused request. Its fields are those of `StepIntent` and `StepOutcome`."""
+
+    kind: StepKind
+    name: str
+    arguments: str = "{}"
+    digest: str = ""
+    needs_vote: bool = False
+    error: str = ""
+
+
+def dry_scope() -> StepScope | None:
+    """Return the caller's scope, if it is one of a dry run in this process."""
+    scope = current_scope()
+    if scope is None or scope.attempt.task.dry_run is None or scope.calls is None:
+        return None
+    return scope if scope.attempt.pid == os.getpid() else None
+
+
+def list_call(scope: StepScope, call: HeldCall) -> None:
+    """Record a step that has ended already."""
+    calls = scope.calls
+    assert calls is not None
+    digest = call.digest or digest_of(call.name)
+    number = calls.take_count(digest, partial(step_key, digest))
+    ticket = scope.announce(
+        kind=call.kind,
+        name=call.name,
+        key=step_key(digest, number),
+        digest=digest,
+        arguments=call.arguments if calls.attempt.settings.models.text else "",
+        needs_vote=call.needs_vote,
+    )
+    outcome = StepOutcome("done", error="it was called in a child process")
+    if call.error:
+        outcome = StepOutcome("raised", error=call.error)
+    try:
+        if wait(ticket.decision).kind == "run":
+            ended = ToolEnded(ticket, outcome, Future())
+            calls.attempt.put(ended)
+            wait(ended.recorded)
+    finally:
+        scope.close(ticket)
+
+
+# -- in the parent
+
+
+def file_for_child() -> str:
+    """Return the value of `CHILD_FILE` for a process that the caller starts; empty outside of a dry run."""
+    scope = dry_scope()
+    if scope is None:
+        return os.environ.get(CHILD_FILE, "")
+    if scope.root.is_over:
+        return ENDED
+    with _making_file:
+        scope.child_file = scope.child_file or _new_file(scope)
+    return scope.child_file
+
+
+def _new_file(scope: StepScope) -> str:
+    dry_run = scope.attempt.task.dry_run
+    assert dry_run is not None
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", prefix="hexdag-dry-run-", delete=False) as file:
+        print(json.dumps({"allow": dry_run.allow, "is_read_only": scope.is_read_only}), file=file)
+    scope.root.at_end.append(partial(_list_calls_in, Path(file.name), scope.root))
+    return file.name
+
+
+def _list_calls_in(path: Path, scope: StepScope) -> None:
+    try:
+        lines = path.read_text("utf-8").split("\n")
+        path.unlink()
+    except OSError as error:
+        scope.attempt.warn_once(f"the actions of its child processes have not run, and cannot be listed: {error}")
+        return
+    for line in lines[1:-1]:  # a child that was killed may have left half a line
+        call = HeldCall(*json.loads(line))
+        list_call(scope, call)
+        if call.kind == "planned":
+            text = f"{call.name} was called in a child process, where a real run refuses it or cannot record it"
+            scope.attempt.warn_once(f"{text}; call it in the node, or in a thread")
+
+
+# -- in the child
+
+
+def is_dry_child() -> bool:
+    return bool(os.environ.get(CHILD_FILE))
+
+
+def parent_allows(url: str) -> bool:
+    with suppress(OSError), Path(os.environ[CHILD_FILE]).open(encoding="utf-8") as file:
+        settings = json.loads(file.readline())
+        return bool(settings["is_read_only"]) or DryRun(tuple(settings["allow"])).allows(url)
+    return False
+
+
+def tell_parent(call: HeldCall) -> bool:
+    """Return False if the node or item that has started this process has ended."""
+    try:
+        descriptor = os.open(os.environ[CHILD_FILE], os.O_WRONLY | os.O_APPEND)
+    except OSError:
+        return False
+    with os.fdopen(descriptor, "wb", buffering=0) as file:  # one write, because other children append too
+        file.write(f"{json.dumps(call)}\n".encode())
+    return True
