@@ -66,6 +66,7 @@ from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.item_values import state_in
 from ..runtime.publish.node_output import Line
+from ..runtime.publish.planned_actions import planned_actions
 from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.replay_notes import replay_notes
 from ..runtime.publish.results_shown import (
@@ -298,7 +299,7 @@ class Run:
         Example:
             >>> [action.arguments for action in run.planned_actions if action.needs_vote]
         """
-        return self.view.planned_actions
+        return planned_actions(self.view)
 
     def node(self, name: NodeRef) -> NodeView:
         """Return the state of one node, even if it was removed.

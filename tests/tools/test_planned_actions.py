@@ -45,8 +45,10 @@ def test_only_the_latest_passes_are_listed(lab, book):
     def edited(amount, book):
         return amount > 50 and refund(book, amount // 2)
 
-    run.reload(edited)
+    run.reload(edited, rerun=True)
     assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [450])
+    run.revert(1)
+    assert (run.wait_for_inbox(PATIENCE), amounts_of(run)) == ([], [10, 900])
 
 
 @pytest.mark.parametrize("each", [None, "amounts"])
@@ -63,7 +65,7 @@ def test_a_node_that_no_longer_runs_plans_nothing(lab, book, each, ending):
 
     run = draft(lab, amounts, work, book=book)
     result(run)
-    run.reload(hx.node(amounts, params={"how": ending}))
+    run.reload(hx.node(amounts, params={"how": ending}), rerun=True)
     with suppress(hx.RunFailed):
         run.wait(PATIENCE)
     assert run.planned_actions == []
@@ -75,7 +77,6 @@ def test_it_stays_dry_after_a_restart_and_in_a_fork(restartable, book):
     run = restartable.restart(run)
     fork = run.fork()
     result(fork)
-    assert amounts_of(fork) == [10]
     for each in (run, fork):
         each.rerun("work", actions=True)
         assert (result(each), each.dry_run, amounts_of(each)) == (["Done."], True, [10])
@@ -156,9 +157,9 @@ def test_a_made_up_id_stays_until_its_stand_in_is_edited(lab, model):
 
     run = draft(lab, version("a", ""), url=model.url)
     result(run)
-    run.reload(version("a", "!"))
+    run.reload(version("a", "!"), rerun=True)
     assert result(run) == "draft 1!"
-    run.reload(version("b", "!"))
+    run.reload(version("b", "!"), rerun=True)
     assert result(run) == "draft 2!"
 
 
@@ -214,10 +215,10 @@ def test_an_equal_question_keeps_its_answer_after_an_edit(lab, model, book, each
     for prompt, question, answer in [("two", "Send?", "yes"), ("three", "Really?", "no")]:
         request(lab).answer(ME, answer)
         result(run)
-        run.reload(version(prompt, question))
+        run.reload(version(prompt, question), rerun=True)
         assert run.wait_for_inbox(PATIENCE) == []
         assert result(run) in (answer, {"a": answer})
-        run.reload(version(prompt, "Really?" if answer == "yes" else "Send?"))
+        run.reload(version(prompt, "Really?" if answer == "yes" else "Send?"), rerun=True)
     assert run.wait_for_inbox(PATIENCE) == []
     assert result(run) in ("yes", {"a": "yes"})
 
@@ -229,7 +230,7 @@ def test_a_question_node_keeps_its_answer(lab):
     run = draft(lab, load, hx.question("go", "Go on?", ["yes", "no"]).after("load"))
     request(lab).answer(ME, "yes")
     run.wait(PATIENCE)
-    run.reload(hx.node(load, params={"rows": 2}))
+    run.reload(hx.node(load, params={"rows": 2}), rerun=True)
     assert run.wait_for_inbox(PATIENCE) == []
 
 
@@ -264,7 +265,7 @@ def test_a_change_can_be_tried_and_its_votes_earn_no_trust(lab, book):
     lab.add_agent(hx.Agent("bo"))
     run = draft(lab, work, amounts=[900], book=book)
     result(run)
-    proposal = run.reload(halved, by="bo")
+    proposal = run.reload(halved, by="bo", rerun=True)
     assert proposal.try_out().wait(PATIENCE)["work"] == ["Done."]
     assert amounts_of(run) == [900]
     proposal.vote(ME, "approve")

@@ -11,8 +11,9 @@ from typing import Any
 
 from ...core.base.encoding import composed
 from ...core.base.errors import HexdagError, Refused, UnboundParameter
-from ...core.base.safe_text import visible
+from ...core.base.safe_text import safe_line, visible
 from ...core.base.secrets import HIDDEN
+from ...core.base.wording import counted
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.export import HOW_TO_RUN
 from ...core.dag.code_change import same_graph, same_node, with_current_code
@@ -34,6 +35,7 @@ from ..loading import load_with_module
 from ..one_line import one_line
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
+MAX_PLANNED = 10  #: actions that are printed after a dry run
 INPUT = "an input of the graph; repeatable; parsed by the parameter's annotation, or else as JSON or text"
 
 
@@ -85,6 +87,7 @@ def _run(options: argparse.Namespace) -> int:
             return 0
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
+        _print_planned(run, console)
         results = run.wait()
         for name in sorted(results, key=run.dag.level):  # the score is at the end of a graph
             console.print(f"{name} = {one_line(results[name])}", soft_wrap=True)
@@ -199,6 +202,17 @@ def _started(options: argparse.Namespace, run: Run, console: Any) -> None:
     options.started = run.id
     text = f"run {run.id} in {where(options.store)}; to continue it after a crash: hexdag-lab attach {run.id}"
     console.print(text, soft_wrap=True)
+
+
+def _print_planned(run: Run, console: Any) -> None:
+    if not run.dry_run:
+        return
+    actions = run.planned_actions
+    console.print(f"dry run: {counted(len(actions), 'action')} planned, and none has run")
+    for action in actions[:MAX_PLANNED]:
+        console.print(f"  {safe_line(action.caller)}: {action}", markup=False, soft_wrap=True)
+    if rest := actions[MAX_PLANNED:]:
+        console.print(f"  and {len(rest):,} more: hexdag-lab steps {run.id} {rest[0].node}", soft_wrap=True)
 
 
 def _traces(run: Run) -> None:

@@ -538,11 +538,6 @@ class RunView:
         """The actions that have really run, in all passes. An agent gets no text."""
         return self._steps.actions()
 
-    @property
-    def planned_actions(self) -> list[RecordedStep]:
-        """In a dry run, the actions that the latest passes would have run. An agent gets no text."""
-        return self._steps.planned_actions()
-
     @cached_property
     def _steps(self) -> StepReader:
         return step_reader(self, previews=False)

@@ -79,14 +79,6 @@ class StepReader:
             found.append(replace(step, item=passes.item_of(passes.key_of_scope(entry.intent.place.root), step.item)))
         return found
 
-    def planned_actions(self) -> list[RecordedStep]:
-        """Return the actions that the latest passes of a dry run have listed, by node and item."""
-        state = self._state
-        if state.dry_run is None:
-            return []
-        nodes = [node for wave in state.dag.waves for node in sorted(wave) if state.steps.of_node(node).marked]
-        return [step for node in nodes for step in self.steps(node) if step.is_planned]
-
     def of_pass(self, entries: Sequence[PassEntry]) -> Iterator[RecordedStep]:
         """Yield the steps of a pass, with the unmarked tools, and with the steps inside tools."""
         steps = [self._step(entry) for entry in entries]

@@ -50,6 +50,7 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     """Record a step that has ended already."""
     calls = scope.calls
     assert calls is not None
+    scope.attempt.has_used_dry_run = True
     digest = call.digest or digest_of(call.name)
     number = calls.take_count(digest, partial(step_key, digest))
     ticket = scope.announce(

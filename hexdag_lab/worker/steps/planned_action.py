@@ -23,6 +23,10 @@ from .tool_code import ToolCode
 
 
 class PlannedAction(Invocation):
+    async def run(self) -> ToolEnding:
+        self._attempt.has_used_dry_run = True  # or the run would take over a trial's result, without its steps
+        return await super().run()
+
     def _kind(self) -> StepKind:
         return "planned"
 
@@ -68,7 +72,6 @@ class PlannedAction(Invocation):
         return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
 
     async def _dry_run(self) -> ToolEnding:
-        self._attempt.has_used_dry_run = True
         return await self._execute(self._call)
 
 
