@@ -121,7 +121,8 @@ class CallScope(Activity):
         outer: CallScope | None = None,
         is_action: bool = False,
     ) -> None:
-        place = None if scope is None else StepPlace(scope, next(attempt.passes), item, failures)
+        content = "" if scope == item_id else item_id.partition(".")[0]
+        place = None if scope is None else StepPlace(scope, next(attempt.passes), item, failures, content=content)
         super().__init__(place, outer, is_action=is_action)
         self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures

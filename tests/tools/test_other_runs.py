@@ -96,7 +96,7 @@ def test_a_fork_that_renames_a_node_asks_before_it_acts(lab, book):
 
     result(run := start(lab, work, book=book))
     run.fork(change=hx.Changeset.on(run.dag).remove_node("work").add_node(renamed))
-    assert (request(lab).options, lines(book)) == (("yes", "no"), ["1"])
+    assert (request(lab).options, lines(book)) == (("yes", "no", "same cases"), ["1"])
 
 
 def test_a_new_run_marks_a_call_that_an_earlier_one_has_run(restartable, book):

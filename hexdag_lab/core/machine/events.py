@@ -48,8 +48,13 @@ from .model_calls.events import SpendingAllowed as SpendingAllowed
 from .model_calls.events import SpendingExpected as SpendingExpected
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
+from .steps.events import ActionAdopted as ActionAdopted
 from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
+from .steps.events import CasesMatched as CasesMatched
+from .steps.events import ItemsReturned as ItemsReturned
+from .steps.events import KeysRenamed as KeysRenamed
+from .steps.events import MatchClosed as MatchClosed
 from .steps.events import NodeParked as NodeParked
 from .steps.events import NodeUnparked as NodeUnparked
 from .steps.events import SlotAwaited as SlotAwaited
@@ -937,6 +942,7 @@ AnyEvent = (
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
     | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet | NodePaced
+    | ActionAdopted | CasesMatched | ItemsReturned | KeysRenamed | MatchClosed
     | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
     | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited | ShardChanged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
@@ -954,6 +960,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
+    ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced, ToolPolicySet,

@@ -48,6 +48,7 @@ from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
+from .steps.evolve_cases import CASES
 from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
 from .steps.record import StepRecord
@@ -509,6 +510,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     **AGENTS,
     **CALLS,
     **STEPS,
+    **CASES,
     **HOLDS,
     **TURNS,
     **PROPOSALS,

@@ -48,6 +48,7 @@ class Each(NamedTuple):
         only: The items of a trial on a few.
         shard: Its part in a map that is spread over workers.
         could_spread: Whether `workers=` would give it more processes.
+        old_rows: The rows of its last attempt under release 0.6 or 0.7, whose outcomes do not name their keys.
     """
 
     source: str
@@ -65,6 +66,7 @@ class Each(NamedTuple):
     only: ItemChoice | None = None
     shard: ShardRole | None = None
     could_spread: bool = False
+    old_rows: tuple[Kept, ...] = ()
 
 
 @record
@@ -100,6 +102,9 @@ class ItemReport:
         starts: How many items it wants to start. Each retry of an item counts.
         unstarted: How many items have not started, including those.
         stops: Whether the attempt ends here, because it was not allowed to start all items.
+        names_keys: With `total`, whether its outcomes name the keys of a dict, as they do after release 0.7.
+        absent: With `total`, the scopes with open requests that it will not run.
+        returned: With `total`, the released items that it has again.
     """
 
     total: int | None = None
@@ -112,6 +117,9 @@ class ItemReport:
     starts: int = 0
     unstarted: int = 0
     stops: bool = False
+    names_keys: bool = False
+    absent: tuple[str, ...] = ()
+    returned: tuple[str, ...] = ()
 
     @property
     def full_answer(self) -> int:
@@ -218,6 +226,8 @@ class ItemRecord(NamedTuple):
     rerun_at: FrozenDict[int] = FrozenDict()
     denied: int = 0
     pace: NodePace | None = None
+    names_keys: bool = False
+    old_rows: tuple[Kept, ...] = ()
 
     @property
     def progress(self) -> Items:
@@ -239,14 +249,17 @@ class ItemRecord(NamedTuple):
         """Return the record after a report that was allowed to start this many items."""
         known = self
         if report.total is not None:
-            known = self._in_scope(report.scope).uncounted()._replace(total=report.total)
+            known = self._in_scope(report.scope).uncounted()
+            known = known._replace(total=report.total, names_keys=report.names_keys)
+        rows = _appended(known.rows, report.rows)
         return known._replace(
             saved=_appended(known.saved, report.outcomes),
             started=known.started + allowed,
             done=known.done + report.done,
             rescued=known.rescued + report.rescued,
             failed=known.failed + report.failed,
-            rows=_appended(known.rows, report.rows),
+            rows=rows,
+            old_rows=self.old_rows if known.names_keys else rows,
             unstarted=max(0, report.unstarted - allowed),
             allowed=allowed,
             denied=known.denied + sum(item.denial is not None for item in report.failed),
@@ -260,7 +273,13 @@ class ItemRecord(NamedTuple):
     def uncounted(self) -> ItemRecord:
         """Return the record without its progress, for when the list of items may be another one."""
         return ItemRecord(
-            self.scope, self.saved, self.reopened_at, self.started, since=self.since, rerun_at=self.rerun_at
+            self.scope,
+            self.saved,
+            self.reopened_at,
+            self.started,
+            since=self.since,
+            rerun_at=self.rerun_at,
+            old_rows=self.old_rows,
         )
 
     def reopened(self) -> ItemRecord:
@@ -274,7 +293,7 @@ class ItemRecord(NamedTuple):
 
     def forgotten(self) -> ItemRecord:
         """Return the record of a node that repeats all its items."""
-        return ItemRecord(started=self.started)
+        return ItemRecord(started=self.started, old_rows=self.old_rows)
 
 
 NO_ITEMS = ItemRecord()

@@ -16,6 +16,7 @@ from typing import Any, Literal, NamedTuple
 
 from ..base.codec import record
 from ..base.field_types import check_nested
+from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..base.wording import shortened
 from .correction import Correction
@@ -39,6 +40,7 @@ class StepPlace:
         item: In a map, the position or key of the item.
         failures: How often that item has failed in this attempt.
         is_resumed: Whether the node continues from its checkpoint.
+        content: For the item of a dict, identifies its value.
     """
 
     scope: str = ""
@@ -46,11 +48,17 @@ class StepPlace:
     item: Any = None
     failures: int = 0
     is_resumed: bool = False
+    content: str = ""
 
     @property
     def root(self) -> str:
         """The scope of its node or item."""
         return self.scope.partition("/")[0]
+
+
+def is_keyed_scope(scope: str) -> bool:
+    """Whether the scope of an item is the id of a key. In a list it is that of its content, a dot and a count."""
+    return bool(scope) and "." not in scope
 
 
 @record
@@ -71,6 +79,7 @@ class StepIntent:
         is_unreadable: Whether the worker has failed to read the recorded result.
         is_quiet: Whether the other tasks of its scope have had time to repeat their steps.
         gone_items: The items of its map that have acted and are gone, if there are new ones.
+        renames: For the question before a new key starts: the scopes of all such keys, each with that of a gone item.
         ends_attempt: Whether a question without an answer ends the attempt, instead of waiting in place.
         renews: The id of the step whose question it keeps open, after a timeout in the user's code.
         is_keyed: Whether its item is named by the key of a dict.
@@ -101,6 +110,7 @@ class StepIntent:
     is_unreadable: bool = False
     is_quiet: bool = False
     gone_items: tuple[str, ...] = ()
+    renames: tuple[tuple[str, str], ...] = ()
     ask: Ask | None = None
     ends_attempt: bool = False
     renews: str = ""
@@ -226,12 +236,20 @@ class EarlierSteps(NamedTuple):
         acted: The items that have acted.
         asking: The scopes that have open requests.
         recorded: For a sandbox, which cannot ask the lab: the actions to replay.
+        acted_below: The items that have acted in the maps which follow.
+        released: The gone items about which people have been asked.
+        contents: The scope of each item with steps, and what identifies its value, in the order of their starts.
+        renamed: By the id of a renamed key, the scope of its item.
     """
 
     saved: frozenset[str] = frozenset()
     acted: frozenset[str] = frozenset()
     asking: frozenset[str] = frozenset()
     recorded: tuple[tuple[StepIntent, StepOutcome], ...] = ()
+    acted_below: frozenset[str] = frozenset()
+    released: frozenset[str] = frozenset()
+    contents: tuple[tuple[str, str], ...] = ()
+    renamed: FrozenDict[str] = FrozenDict()
 
 
 @lru_cache(maxsize=4096)

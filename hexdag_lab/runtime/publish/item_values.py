@@ -224,7 +224,9 @@ class MapValues:
                 above = [above[position] for position in self.keys]
             if len(above) == len(self.rows):
                 return above
-        ids = (self._content_ids.get(row.position, UNSTABLE) for row in self.rows)
+        ids = [self._content_ids.get(row.position, UNSTABLE) for row in self.rows]
+        if len(self._reader.ids) < len(self.rows) and self._source is not None and self._source.is_table:
+            ids = ContentIds().of_items(self._source.comparable_values())
         return [position if id_.startswith(UNSTABLE) else id_ for position, id_ in enumerate(ids)]
 
     @cached_property

@@ -9,31 +9,45 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import suppress
 from contextvars import copy_context
+from dataclasses import replace
 from itertools import count
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.base.field_types import builtin
+from ...core.base.errors import HexdagError, NoRetry, NotAllowed
 from ...core.runs.items import MAX_DENIED, Each, ItemReport
 from ...core.runs.model_calls import MapReport
 from ...core.runs.run import is_final, retry_delay
 from ...core.runs.shards import ItemLease
+from ...core.runs.steps import EarlierSteps, StepGrant, is_keyed_scope
 from ...core.runs.surroundings import RunNotice
 from ...core.runs.value import Kept
+from ...model_calls.exchange import wait_async
 from ...model_calls.recorder import detached
 from ...pickling.ship import Loaded
 from ..calls import named_arguments
 from ..context import RunContext, Say
-from ..failures import ItemsFailed
+from ..failures import ItemsFailed, failure_of
 from ..files.audit_hook import Accesses
 from ..results import stored, values
 from ..safepoint import Displaced, SafePoints
 from ..services import Services
-from ..steps.scope import current_scope
+from ..steps.scope import StepScope, current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .cpu_watch import CpuWatch
 from .identity import ContentIds
-from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
+from .naming import Renames, earlier_contents, find_gone, find_renames, name_items
+from .old_records import OldRecords
+from .outcomes import (
+    EndedItems,
+    ItemOutcome,
+    MapItem,
+    decode_batch,
+    encode_batch,
+    failed_item,
+    failure_of_map,
+    key_text,
+    row_of,
+)
 from .places import ItemPlaces
 from .plan import read_plan
 from .progress import ItemProgress, Pending
@@ -92,13 +106,18 @@ class MapAttempt:
         parameter = item_parameter(loaded, task.node, task.each.source, named_arguments(loaded, task, others))
         self._needs_ids = self._is_heard or task.steps is not None
         self._plan = read_plan(task.each, world.fetch)
-        self._scope, self._items = self._identified(others)
+        steps = task.steps or EarlierSteps()
+        old = OldRecords(task.each, world.fetch)
+        contents = earlier_contents([*old.outcome_ids, *earlier], steps)
+        self._scope, self._items = self._identified(others, contents, steps)
         if task.each.only is not None:  # they keep the keys and ids that they have in the whole list
             chosen = self._source.positions_of(task.each.only)
             self._source = self._source.at(chosen)
             self._items = [self._items[old]._replace(position=new) for new, old in enumerate(chosen)]
         known = earlier if self._scope == task.each.scope else {}
-        self._ended: EndedItems = {item.position: known[item.id] for item in self._items if item.id in known}
+        self._ended = {item.position: known[item.outcome_id] for item in self._items if item.outcome_id in known}
+        self._to_save_again = old.outcomes(self._items, known) if self._plan is None else {}
+        self._ended |= self._to_save_again
         for outcome in self._ended.values():  # so the result is stale if one of its files has changed since
             accesses.add_files_read(outcome.files)
         self._unreported: EndedItems | None = dict(self._ended)  # the kept ones, until the first report
@@ -106,7 +125,15 @@ class MapAttempt:
         node_scope = current_scope()
         assert node_scope is not None
         self._steps = node_scope.attempt
-        self._steps.gone_items = self._gone_items(earlier) if self._plan is None else tuple(self._plan.gone_items)
+        self._renames = Renames([], {})
+        if self._plan is not None:
+            self._steps.gone_items, self._renames = tuple(self._plan.gone_items), Renames(*self._plan.renames)
+        elif task.is_in_run and self._is_heard:
+            acted = steps.acted | steps.acted_below
+            if task.effects:  # each item that has run may have acted
+                acted |= frozenset(filter(is_keyed_scope, contents)) - steps.released
+            self._steps.gone_items = find_gone(self._items, earlier, steps.acted)
+            self._renames = find_renames(self._items, contents, acted)
         self._threads = Threads()
         self._denied = set[int]()  # the items that try again after a wrong key
         self._ctx, self._say = ctx, say
@@ -125,7 +152,9 @@ class MapAttempt:
             world=world,
         )
 
-    def _identified(self, others: Mapping[str, Any]) -> tuple[str, list[MapItem]]:
+    def _identified(
+        self, others: Mapping[str, Any], known: Mapping[str, str], steps: EarlierSteps
+    ) -> tuple[str, list[MapItem]]:
         """Return the scope of the items, and the items."""
         values = self._source.values
         if self._plan is not None:
@@ -134,24 +163,11 @@ class MapAttempt:
             return self._plan.scope, [
                 MapItem(at, key_at(at), id_, value, key or id_) for at, ((id_, key), value) in planned
             ]
+        if not self._needs_ids:
+            return "", [MapItem(at, self._source.key(at), "", value) for at, value in enumerate(values)]
         ids = ContentIds()
-        scope = ""
-        item_ids = [""] * len(values)
-        if self._needs_ids:
-            scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
-            item_ids = ids.of_items(values)
-        keys = self._source.keys
-        records = item_ids if keys is None else [ids.of(builtin(key)) for key in keys]
-        items = [MapItem(at, self._source.key(at), item_ids[at], value, records[at]) for at, value in enumerate(values)]
-        return scope, items
-
-    def _gone_items(self, earlier: Mapping[str, ItemOutcome]) -> tuple[str, ...]:
-        """Return the items that have acted and are gone, if there are new ones that could be the same cases."""
-        acted = self._steps.earlier.acted
-        gone = acted.difference(item.scope for item in self._items)
-        has_keys = self._source.keys is not None
-        new = (item for item in self._items if item.scope not in acted and (has_keys or item.id not in earlier))
-        return tuple(sorted(gone)) if gone and next(new, None) is not None else ()
+        scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
+        return scope, name_items(self._source, ids, known, steps.renamed)
 
     def result(self) -> list[Any] | dict[Any, Any]:
         """Return the results of all items, after `run`.
@@ -257,7 +273,29 @@ class MapAttempt:
         return await self._progress.may_start(item.position)
 
     async def _call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        if item.scope in self._renames.pairs:
+            grant = await self._ask_whether_new(item)
+            if grant.kind == "stop":
+                self._steps.end_with(Displaced(), grant.why)
+                return None
+            if grant.kind == "refuse":
+                refusal = NotAllowed(f"it has not started: {grant.why}", rule="step")
+                return ItemOutcome("failed", failure=failure_of(NoRetry(refusal)))
+            self._renames = Renames([], {})  # the yes is for all
         return await self._caller.call(item, failures)
+
+    async def _ask_whether_new(self, item: MapItem) -> StepGrant:
+        """The question has a scope of its own, because it is no step that the item's code would repeat."""
+        assert self._steps.calls is not None
+        calls = self._steps.calls.scope.of_item(key_text(item.key), item.id, 0, scope=f"{item.scope}/key")
+        self._places.watch(item.position, calls)
+        scope = StepScope(self._steps, calls)
+        pairs = tuple((new, old) for new, old in self._renames.pairs.items() if old)
+        ticket = scope.announce(kind="question", name="key", gone_items=tuple(self._renames.gone), renames=pairs)
+        try:
+            return await wait_async(ticket.decision)
+        finally:
+            scope.close(ticket)
 
     # -- waits
 
@@ -295,16 +333,16 @@ class MapAttempt:
         self._progress.fail(error)
 
     def _report_of(self, pending: Pending) -> ItemReport:
-        batch = encode_batch(self._items, pending.ended) if pending.ended else None
+        unsaved, self._to_save_again = self._to_save_again | pending.ended, {}
+        batch = encode_batch(self._items, unsaved) if unsaved else None
+        pending.ended.update({position: unsaved[position] for position in pending.ended})  # some may not be storable
         kept, self._unreported = self._unreported, None
         ended = {**(kept or {}), **pending.ended}
         shown = {**dict.fromkeys(pending.starting, ItemOutcome("running")), **ended}
         items = (self._items[at] for at in shown)
         rows = [[*row_of(item, shown[item.position], shows_values=self._shows_values), *item.ids] for item in items]
         failures = {at: outcome for at, outcome in ended.items() if outcome.state == "failed"}
-        return ItemReport(
-            total=None if kept is None else len(self._items),
-            scope="" if kept is None else self._scope,
+        report = ItemReport(
             done=len(ended) - len(failures),
             rescued=sum(outcome.state == "rescued" for outcome in ended.values()),
             failed=tuple(failed_item(self._items[at], outcome) for at, outcome in failures.items()),
@@ -313,6 +351,19 @@ class MapAttempt:
             starts=len(pending.starting),
             unstarted=pending.unstarted,
             stops=pending.stops,
+        )
+        return report if kept is None else self._as_first(report, kept)
+
+    def _as_first(self, report: ItemReport, kept: EndedItems) -> ItemReport:
+        earlier = self._steps.earlier
+        to_run = (item.scope for item in self._items if item.position not in kept)
+        return replace(
+            report,
+            total=len(self._items),
+            scope=self._scope,
+            names_keys=True,
+            absent=tuple(sorted(earlier.asking.difference(to_run))),
+            returned=tuple(item.scope for item in self._items if item.scope in earlier.released),
         )
 
     def _stored(self, kept: Kept) -> Kept:

@@ -23,9 +23,9 @@ MAX_NAMED = 5  #: failed items that the node's error names
 
 
 class MapItem(NamedTuple):
-    """One item of a map. `key` is its key in a dict, or else its position; `id` identifies it across attempts.
+    """One item of a map. `key` is its key in a dict, or else its position; `id` is its content and its count.
 
-    `scope` names the record of its actions: by its key in a dict, or else by its content."""
+    `scope` names the record of its steps: by its key in a dict, or else by its content."""
 
     position: int
     key: Any
@@ -34,8 +34,25 @@ class MapItem(NamedTuple):
     scope: str = ""
 
     @property
+    def is_keyed(self) -> bool:
+        return self.scope != self.id
+
+    @property
+    def content(self) -> str:
+        return self.id.partition(".")[0]
+
+    @property
+    def outcome_id(self) -> str:
+        """Under a key, a result holds only for that key and that value."""
+        return f"{self.content}.@{self.scope}" if self.is_keyed else self.id
+
+    @property
     def ids(self) -> ItemIds:
-        return ItemIds(self.id, "" if self.scope == self.id else self.scope)
+        return ItemIds(self.outcome_id, self.scope if self.is_keyed else "")
+
+
+def scope_of_outcome(id_: str) -> str:
+    return id_.rpartition("@")[2]
 
 
 class ItemOutcome(NamedTuple):
@@ -78,7 +95,8 @@ def _encode(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     rows = []
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]
-        rows.append([items[position].id, outcome.state, outcome.value, encode(outcome.failure), files, outcome.seconds])
+        id_ = items[position].outcome_id
+        rows.append([id_, outcome.state, outcome.value, encode(outcome.failure), files, outcome.seconds])
     return values.compress(values.encode(rows))  # the map's result stores them a second time
 
 

@@ -15,15 +15,17 @@ class MapPlan(NamedTuple):
 
     Attributes:
         scope: As in `Each`.
-        ids: The `ItemIds` of all items.
+        ids: The id of each item, and its scope if that is another.
         todo: The positions of those without an outcome.
         gone_items: As in `StepIntent`.
+        renames: The fields of `Renames`.
     """
 
     scope: str
     ids: list[tuple[str, str]]
     todo: list[int]
     gone_items: list[str]
+    renames: tuple[list[str], dict[str, str]] = ([], {})
 
     def encode(self) -> Kept:
         return values.kept("json", json.dumps(self).encode())

@@ -144,7 +144,8 @@ class ShardAttempt(MapAttempt):
         return replace(report, items=replace(report.items, starts=len(pending.starting)), shard=shard)
 
     def _new_plan(self) -> ShardPlan:
-        plan = MapPlan(self._scope, [item.ids for item in self._items], self._todo, list(self._steps.gone_items))
+        ids = [(item.id, item.ids.key) for item in self._items]
+        plan = MapPlan(self._scope, ids, self._todo, list(self._steps.gone_items), self._renames)
         return ShardPlan(len(self._todo), self._at_once, self._stored(plan.encode()))
 
     def follow(self, allowed: int | ItemLease) -> None:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from math import isnan
 from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
@@ -16,6 +17,11 @@ class ItemSource(NamedTuple):
 
     values: list[Any]
     keys: list[Any] | None = None
+    is_table: bool = False
+
+    def comparable_values(self) -> Iterable[Any]:
+        """Return what identifies the items. In a table, one new row can turn 3 into 3.0, and None into NaN."""
+        return map(_without_column_type, self.values) if self.is_table else self.values
 
     def key(self, position: int) -> Any:
         """Return what an item is called: its key, or else its position."""
@@ -37,7 +43,7 @@ class ItemSource(NamedTuple):
     def at(self, positions: Sequence[int]) -> ItemSource:
         """Return the items at some positions."""
         keys = None if self.keys is None else [self.keys[position] for position in positions]
-        return ItemSource([self.values[position] for position in positions], keys)
+        return ItemSource([self.values[position] for position in positions], keys, self.is_table)
 
     def shaped(self, results: list[Any]) -> list[Any] | dict[Any, Any]:
         """Return the results of the items as a list, or as a dict with the same keys."""
@@ -56,12 +62,22 @@ def source_of(value: Any, what: str) -> ItemSource:
     if isinstance(value, Mapping):
         return ItemSource(list(value.values()), list(value))
     if (rows := _rows_of(value, what)) is not None:
-        return ItemSource(rows)
+        return ItemSource(rows, is_table=True)
     is_array = bool(getattr(value, "shape", ())) and hasattr(value, "__len__")
     if isinstance(value, Sequence) or is_array:
-        return ItemSource(list(value))
+        return ItemSource(list(value), is_table=hasattr(value, "to_frame"))  # one column
     kind = "None" if value is None else f"of type {type(value).__name__}"
     raise SchemaError(f"{what} is {kind}, and each= needs a list, a dict or a table")
+
+
+def _without_column_type(value: Any) -> Any:
+    if type(value) is dict:
+        return {name: _without_column_type(cell) for name, cell in value.items()}
+    if type(value).__name__ in ("NAType", "NaTType") or (isinstance(value, float) and isnan(value)):
+        return None
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    return value
 
 
 def _rows_of(value: Any, what: str) -> list[Any] | None:

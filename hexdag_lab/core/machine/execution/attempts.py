@@ -22,7 +22,6 @@ from ...runs.model_calls import DEFAULT_MODELS, CallSettings
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.shards import SHARD_FENCES, ShardRole
-from ...runs.steps import EarlierSteps
 from ...runs.value import Kept
 from ...votes.agent import EXECUTOR
 from .. import effects as ef
@@ -34,6 +33,7 @@ from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
 from ..step import Step
+from ..steps.earlier import earlier_steps
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
 from .concurrency import MAIN, Queue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview
@@ -213,7 +213,7 @@ def task_of(state: RunState, name: str) -> Task:
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
         in_notebook=_has_cells(state.versions), first_fence=state.fence, calls=_call_settings(state),
-        steps=_earlier_steps(state, name), is_exclusive=spec.exclusive is not None,
+        steps=earlier_steps(state, name), is_exclusive=spec.exclusive is not None,
         goal=state.discussion.goal if spec.agent else "", dry_run=state.dry_run,
     )  # fmt: skip
 
@@ -260,18 +260,6 @@ def submit_shard(step: Step, name: str, fence: int) -> Task:
     return task._replace(each=each, attempt=rec.started, worker="", leaves="", avoids=avoids)
 
 
-def _earlier_steps(state: RunState, name: str) -> EarlierSteps | None:
-    steps = state.steps.of_node(name)
-    own = state.steps.scope(name, "")
-    if not (name in state.steps.actors or steps.has_asked or own.saved):
-        return None
-    return EarlierSteps(
-        saved=frozenset(own.saved.seen if own.saved and own.tools else ()),
-        acted=frozenset(steps.acted) - steps.released,
-        asking=frozenset(entry.intent.place.root for entry in state.steps.waiting_in(name)),
-    )
-
-
 def _call_settings(state: RunState) -> CallSettings | None:
     has_budget = state.budget is not None and state.budget.cost is not None
     if not has_budget and state.ledger.models is DEFAULT_MODELS:  # most tasks need not carry any
@@ -298,6 +286,7 @@ def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
         saved=rec.items.saved,
         reopened_at=rec.items.reopened_at,
         rerun_at=rec.items.rerun_at,
+        old_rows=rec.items.old_rows,
         could_spread=spec.workers is None and state.slots > 1 and _may_spread(state, spec),
     )
 

@@ -11,6 +11,11 @@ StepEvent = (
     | ev.StepsDropped
     | ev.ActionsInherited
     | ev.ActionsReleased
+    | ev.ActionAdopted
+    | ev.CasesMatched
+    | ev.ItemsReturned
+    | ev.KeysRenamed
+    | ev.MatchClosed
     | ev.NodeParked
     | ev.NodeUnparked
     | ev.SlotAwaited
@@ -34,6 +39,10 @@ def about_step(event: StepEvent) -> str:
             return f"{event.node} has withdrawn {counted(len(event.steps), 'step')}: {event.why}"
         case ev.ActionsReleased():
             return f"{event.by} lets {event.node} act, although it may repeat earlier work"
+        case ev.KeysRenamed() if event.by:
+            return f"{event.by} says that the new keys of {event.node} are earlier items, renamed"
+        case ev.CasesMatched():
+            return f"{event.by} says that {event.node} has the same cases, so equal calls are replayed"
         case ev.NodeParked() if event.gave_up:
             return f"{event.node} has given up its attempt, because {event.gave_up}; its requests stay open"
         case ev.NodeParked() if event.in_action:

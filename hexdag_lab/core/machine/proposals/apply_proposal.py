@@ -24,6 +24,7 @@ from ..execution.readiness import current_wave
 from ..questions.questions import resume
 from ..state import RunState
 from ..step import Step
+from ..steps.passes import may_be_outdated
 from ..studies.opening import take_over
 from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
@@ -50,6 +51,8 @@ def waits_of(state: RunState, proposal: Proposal) -> tuple[str, ...]:
 def waiting(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     """The nodes that a proposal still waits for. Removed nodes do not count, nor nodes that wait for this proposal
     themselves, directly or through an upstream."""
+    if proposal.call is not None and may_be_outdated(state, proposal.id):  # "applied" would promise that it runs
+        return (proposal.call.node,)
     held = [n for n in proposal.waits if n in state.nodes and state.nodes[n].state not in SETTLED]
     return tuple(n for n in held if not _waits_itself(state, proposal.id, n))
 

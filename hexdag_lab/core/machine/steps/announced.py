@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -22,12 +23,16 @@ REPLACED = StepGrant("stop", why="its attempt was replaced")
 ONLY_REPLAY = StepGrant("refuse", why="its node has finished, and the pool only computes that result again")
 
 
-class AnnouncedStep:
+class AnnouncedStep(ABC):
     """A step that a running attempt has announced."""
 
     def __init__(self, step: Step, node: str, intent: StepIntent, worker: str = "") -> None:
         self.step, self.node, self.intent, self.worker = step, node, intent, worker
         self.current = ScopePass.at(step.state, node, intent.place, step.at)
+
+    @abstractmethod
+    def decide(self) -> StepGrant:
+        """Journal what the step does, and return its grant."""
 
     @property
     def may_only_replay(self) -> bool:
@@ -36,11 +41,16 @@ class AnnouncedStep:
 
     def record(self, state: StepState, **fields: Any) -> StepGrant:
         """Journal what the step does, and return the grant for that."""
-        intent = replace(self.intent, gone_items=(), is_quiet=False, editable="", has_edited=False, may_take_note=False)
+        intent = replace(
+            self.intent, gone_items=(), renames=(), is_quiet=False, editable="", has_edited=False, may_take_note=False
+        )
         version = self.step.state.version
+        replaced = self.current.request(intent.key)
         self.step.emit(
             ev.StepReached, node=self.node, version=version, step=intent, state=state, worker=self.worker, **fields
         )
+        if replaced is not None and replaced.request in self.step.state.open:
+            withdraw_unawaited(self.step, [replaced.request])
         return grant_for(self.step.state, self.step.state.steps.entries[intent.id])
 
     def wait_for(self, request: str) -> StepGrant:
@@ -49,13 +59,15 @@ class AnnouncedStep:
             return PARK
         return self.record("waiting", request=request)
 
-    def hold_back(self, *, is_in_doubt: bool) -> StepGrant | None:
+    def hold_back(self, *, is_in_doubt: bool, keeps: str = "") -> StepGrant | None:
         """Call this before people are asked. Return a grant if they are not to be asked yet.
 
-        Tasks of a scope repeat their steps in any order. So a step that is missing now may come in a moment."""
+        Tasks of a scope repeat their steps in any order. So a step that is missing now may come in a moment.
+        `keeps` is the open request that this step will wait for."""
         if self.may_only_replay:
             return ONLY_REPLAY
-        unclaimed = self.current.unclaimed()
+        unclaimed = self.current.unclaimed() + self.current.unclaimed_inside(self.intent.key)
+        unclaimed = [entry for entry in unclaimed if entry.request != keeps]
         if (is_in_doubt or unclaimed) and not self.intent.is_quiet:
             return AGAIN
         drop(self.step, self.node, unclaimed, "its code has taken other steps since")
@@ -85,6 +97,14 @@ def is_decided(state: RunState, request: str) -> bool:
     if request in state.questions:
         return bool(state.questions[request].by)
     return state.proposals[request].terminal
+
+
+def withdraw_unawaited(step: Step, ids: Iterable[str]) -> None:
+    """Withdraw those of some open votes on calls for which no step waits."""
+    awaited = set(step.state.steps.waits.values())
+    for id_ in ids:
+        if id_ not in awaited:
+            end(step, ev.ProposalWithdrawn, id_, "a newer step has replaced its call", MOVED)
 
 
 def drop(step: Step, node: str, entries: Sequence[StepEntry], why: str) -> None:

@@ -69,6 +69,56 @@ class ActionsReleased(Event):
 
 
 @record
+class ItemsReturned(Event):
+    """Released items are in their map again. If they go once more, that is a new doubt."""
+
+    node: str
+    version: int
+    items: tuple[str, ...]
+
+
+@record
+class KeysRenamed(Event):
+    """A person has said that new keys are gone items. `scopes` has the id of each key, and its scope from now on.
+
+    In a fork, which inherits that, `by` is empty."""
+
+    node: str
+    version: int
+    scopes: tuple[tuple[str, str], ...]
+    by: str
+
+
+@record
+class CasesMatched(Event):
+    """A person has said that a node works on the cases for which some actions, given by id, ran elsewhere."""
+
+    node: str
+    version: int
+    causes: tuple[str, ...]
+    actions: tuple[str, ...]
+    by: str
+
+
+@record
+class ActionAdopted(Event):
+    """A scope gets a copy of such an action. If its call is equal, it `takes` the original, and no other can."""
+
+    node: str
+    version: int
+    action: StepEntry
+    takes: str = ""
+
+
+@record
+class MatchClosed(Event):
+    """That node has succeeded, so items that come later are new cases."""
+
+    node: str
+    version: int
+
+
+@record
 class ActionsInherited(Event):
     """A fork or a study takes over actions of its run, so that equal ones are replayed."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
@@ -9,6 +10,7 @@ from ...runs.steps import EarlierSteps, StepOutcome
 from .. import events as ev
 from ..state import RunState
 from ..step import Step
+from .passes import short_digest
 from .record import StepEntry
 from .replay_rules import RestartCounts
 
@@ -23,6 +25,9 @@ def actions_to_inherit(state: RunState, nodes: Container[str] | None = None) -> 
     scopes = (scope for node in actors for scope in steps.nodes[node].scopes.values())
     entries = (steps.last_action(id_) for scope in scopes for id_ in scope.tools.values())
     actions = sorted(filter(None, entries), key=lambda entry: entry.seq)
+    keys = {(node, scope): key for node in steps.actors for key, scope in steps.nodes[node].renamed.items()}
+    if keys:
+        actions = [replace(entry, new_key=keys.get((entry.node, entry.intent.place.root), "")) for entry in actions]
     return tuple(_inherited(state, entry, seq) for seq, entry in enumerate(actions, -len(actions)))
 
 
@@ -52,6 +57,14 @@ def inherit(step: Step, actions: Sequence[StepEntry]) -> None:
     """Journal them in a run that has just started."""
     for start in range(0, len(actions), MAX_IN_EVENT):
         step.emit(ev.ActionsInherited, actions=tuple(actions[start : start + MAX_IN_EVENT]))
+    renamed = defaultdict[str, dict[str, str]](dict)
+    for entry in actions:
+        if entry.new_key:
+            root = entry.intent.place.root
+            renamed[entry.node][entry.new_key] = root
+            renamed[entry.node].setdefault(root, short_digest(root, entry.id))  # in case the old key comes back
+    for node, scopes in renamed.items():
+        step.emit(ev.KeysRenamed, node=node, version=step.state.version, scopes=tuple(scopes.items()), by="")
 
 
 def steps_for_sandbox(study: RunState, node: str) -> EarlierSteps | None:

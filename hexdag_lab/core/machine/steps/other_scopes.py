@@ -1,47 +1,102 @@
 """Asks people once before a node acts whose work may be on record under another name.
 
-A refund changes a ticket's `updated_at`, so the reloaded ticket is a new item. And a renamed node is a new node.
+A refund changes a ticket's `updated_at`, so the reloaded ticket is a new item. A renamed node is a new node, and a
+call that has moved is a new call.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from ...base.wording import counted, first_few
 from ...runs.question import Ask, Question
-from ...runs.steps import StepGrant, StepIntent
+from ...runs.steps import StepGrant, StepIntent, is_keyed_scope
 from .. import events as ev
 from ..state import RunState
 from .announced import AnnouncedStep
+from .moved_actions import actions_in, former_nodes
+from .same_cases import adopt_action
 
-YES, NO = "yes", "no"
+YES, NO, SAME_CASES = "yes", "no", "same cases"
 MAX_NAMED = 5  #: items or nodes in a question
+REPLAYED = "equal calls are replayed, and those that differ need a vote"
+
+
+class OtherScopes(NamedTuple):
+    """Where the work of a node may be on record.
+
+    Attributes:
+        items: Its own gone items.
+        nodes: Those that it may have been before it was renamed.
+        moves: The nodes from which one call may have moved here, by the cause under which an answer is kept.
+    """
+
+    items: list[str]
+    nodes: list[str]
+    moves: dict[str, str]
+
+    @property
+    def causes(self) -> tuple[str, ...]:
+        return *self.items, *self.nodes, *self.moves
 
 
 def ask_about_other_scopes(announced: AnnouncedStep) -> StepGrant | None:
-    """Return the grant for a new action that has to wait for that question; None if it need not."""
-    step, node, intent = announced.step, announced.node, announced.intent
-    released = step.state.steps.of_node(node).released
-    items = [item for item in _gone_items(step.state, node, intent) if item not in released]
-    nodes = [other for other in _earlier_names(step.state, node, intent) if other not in released]
-    if not items and not nodes:
-        return None
-    if not items:
-        ask = _about_nodes(node, nodes)
-    elif intent.place.root:
-        ask = _about_items(step.state, node, items)
-    else:
-        ask = _about_former_map(node, items)
-    question = _find_question(step.state, node, ask)
+    """Return the grant for a new action that waits for that question, or has run elsewhere; else None."""
+    step, node = announced.step, announced.node
+    others = _unanswered(announced)
+    if others.causes:
+        question = answer_to(announced, _ask_about(announced, others))
+        if isinstance(question, StepGrant):
+            return question
+        about = {"node": node, "version": step.state.version, "by": question.by}
+        if question.value == json.dumps(YES):
+            step.emit(ev.ActionsReleased, **about, released=others.causes)
+        else:
+            step.emit(ev.CasesMatched, **about, causes=others.causes, actions=_actions_of(announced, others))
+        announced.current = announced.current._replace(state=step.state)
+    match = step.state.steps.of_node(node).match
+    return None if match is None else adopt_action(announced, match)
+
+
+def answer_to(announced: AnnouncedStep, ask: Ask) -> Question | StepGrant:
+    """Return the question if its answer lets the step go on. Else return the grant that holds or refuses it."""
+    question = _find_question(announced.step.state, announced.node, ask)
     if question is None:
         return announced.hold_back(is_in_doubt=False) or announced.wait_for(announced.open_question(ask))
     if not question.by:
-        return announced.wait_for(question.id)
-    if question.value != json.dumps(YES):
+        return announced.hold_back(is_in_doubt=False, keeps=question.id) or announced.wait_for(question.id)
+    if question.value == json.dumps(NO):
         return StepGrant("refuse", why=f"{question.by} has said no to this question: {ask.text}")
-    step.emit(ev.ActionsReleased, node=node, version=step.state.version, released=(*items, *nodes), by=question.by)
-    return None
+    return question
+
+
+def _unanswered(announced: AnnouncedStep) -> OtherScopes:
+    state, node, intent = announced.step.state, announced.node, announced.intent
+    own = state.steps.of_node(node)
+    matched = frozenset[str]() if own.match is None else own.match.causes
+
+    def is_open(cause: str) -> bool:
+        return cause not in own.released and cause not in matched
+
+    items = list(filter(is_open, _gone_items(state, node, intent)))
+    nodes = list(filter(is_open, _earlier_names(state, node, intent)))
+    moves = {}
+    for other in former_nodes(announced.current, intent):
+        cause = f"{intent.name} from {other} to {announced.current.scope.stamp.code}"
+        if is_open(other) and is_open(cause) and other not in nodes:
+            moves[cause] = other
+    return OtherScopes(items, nodes, moves)
+
+
+def _actions_of(announced: AnnouncedStep, others: OtherScopes) -> tuple[str, ...]:
+    state = announced.step.state
+    found = [entry for item in others.items for entry in actions_in(state, announced.node, item)]
+    for node in (*others.nodes, *others.moves.values()):
+        entries = (entry for root in state.steps.of_node(node).acted for entry in actions_in(state, node, root))
+        found += (entry for entry in entries if node in others.nodes or entry.intent.name == announced.intent.name)
+    return tuple(entry.id for entry in sorted(found, key=lambda entry: entry.seq))
 
 
 def _gone_items(state: RunState, node: str, intent: StepIntent) -> Iterable[str]:
@@ -76,22 +131,35 @@ def _find_question(state: RunState, node: str, ask: Ask) -> Question | None:
     return next((each for each in same if each.id in awaited or (each.answered_at or 0.0) > began), None)
 
 
-def _about_items(state: RunState, node: str, items: list[str]) -> Ask:
-    names = sorted(repr(state.steps.scope(node, item).item) for item in items)
-    fact = f"{node} has new items, and has lost {counted(len(items), 'item')} that had acted"
-    risk = "If they are the same cases with other content, their actions would run again"
-    fix = "To avoid this, give the map a dict whose keys stay the same"
-    text = f"{fact} ({first_few(names, MAX_NAMED)}). {risk}. {fix}. May the new items act?"
-    return Ask(text, (YES, NO), needs_person=True)
+def _ask_about(announced: AnnouncedStep, others: OtherScopes) -> Ask:
+    node, intent = announced.node, announced.intent
+    count = counted(len(others.items), "item")
+    if others.items == [""]:
+        fact = f"{node} has become a map, and had acted before"
+    elif others.items and intent.place.root:
+        names = item_names(announced.step.state, [node], others.items)
+        fact = f"{node} has new items, and has lost {count} that had acted{names}"
+        if not intent.is_keyed:
+            fact += ". To avoid this, give the map a dict, whose keys name the items"
+        return ask_whether_new(fact, "the new items", REPLAYED)
+    elif others.items:
+        fact = f"{node} is no longer a map, and {count} had acted"
+    elif others.nodes:
+        fact = f"{node} is new, and {first_few(others.nodes, MAX_NAMED)} had acted before"
+    elif elsewhere := [other for other in others.moves.values() if other != node]:
+        fact = f"{node} now calls {intent.name}, which has already run in {first_few(elsewhere, MAX_NAMED)}"
+    else:
+        fact = f"{intent.name} has already run in {node}, and its call has moved into or out of another tool"
+    return ask_whether_new(fact, node, REPLAYED)
 
 
-def _about_former_map(node: str, items: list[str]) -> Ask:
-    fact = f"{node} is no longer a map, and {counted(len(items), 'item')} had acted"
-    risk = "If it does the same work, those actions would run again; in a map they are replayed"
-    return Ask(f"{fact}. {risk}. May {node} act?", (YES, NO), needs_person=True)
+def ask_whether_new(fact: str, who: str, if_same: str) -> Ask:
+    answers = f'"{YES}": this is new work, so the actions run. "{SAME_CASES}": {if_same}. "{NO}": stop with an error.'
+    return Ask(f"{fact}. May {who} act? {answers}", (YES, NO, SAME_CASES), needs_person=True)
 
 
-def _about_nodes(node: str, nodes: list[str]) -> Ask:
-    fact = f"{node} is new, and {first_few(nodes, MAX_NAMED)} had acted before"
-    risk = "If it was renamed, those actions would run again; under its old name they are replayed"
-    return Ask(f"{fact}. {risk}. May {node} act?", (YES, NO), needs_person=True)
+def item_names(state: RunState, nodes: list[str], items: Iterable[str]) -> str:
+    """Return the keys of some items in brackets; nothing for those of a list, whose positions may have changed."""
+    keys = (state.steps.scope(node, item).item for item in items if is_keyed_scope(item) for node in nodes)
+    names = sorted({repr(key) for key in keys if key is not None})
+    return f" ({first_few(names, MAX_NAMED)})" if names else ""

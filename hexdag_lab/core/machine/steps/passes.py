@@ -47,6 +47,26 @@ def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
     return replace(stamp, reruns=stamp.reruns + own.reruns, action_reruns=stamp.action_reruns + own.action_reruns)
 
 
+def has_caller(state: RunState, entry: StepEntry) -> bool:
+    """Whether the attempt that has announced a step still runs."""
+    rec = state.nodes[entry.node]
+    return rec.submitted and rec.fence == entry.pass_id[0]
+
+
+def restart_ahead(state: RunState, entry: StepEntry) -> Restart:
+    """Return what the next pass of a step's scope will find to have happened since."""
+    return restart_between(entry.stamp, stamp_of(state, entry.node, entry.intent.place))
+
+
+def may_be_outdated(state: RunState, request: str) -> bool:
+    """Whether the node of a request has new code or inputs, and has not yet come to that step again."""
+    waiting = (state.steps.entries[id_] for id_, awaited in state.steps.waits.items() if awaited == request)
+    left_behind = (entry for entry in waiting if entry.node in state.nodes and not has_caller(state, entry))
+    # A node that has given up its attempt needs the decision in order to start again.
+    starting = (entry for entry in left_behind if entry.node not in state.steps.given_up)
+    return any(restart_ahead(state, entry) not in UNCHANGED for entry in starting)
+
+
 class ScopePass(NamedTuple):
     """A pass of the latest attempt of a node. `scope` is the record as it is once that pass has begun."""
 
@@ -67,6 +87,7 @@ class ScopePass(NamedTuple):
     def _begin(self, now: float) -> ScopePass:
         scope = self.scope._replace(
             item=self.place.item,
+            content=self.place.content,
             pass_id=pass_id_of(self.state, self.node, self.place),
             stamp=stamp_of(self.state, self.node, self.place),
             began=now,
@@ -225,6 +246,18 @@ class ScopePass(NamedTuple):
             return True
         request = self.request(key)
         return request is not None and self.owns(request)
+
+    def unclaimed_inside(self, key: str) -> list[StepEntry]:
+        """Return the requests of earlier attempts inside its tools, except in the call with this key."""
+        own = self.tool(key)
+        inside = f"{self.place.scope}/"
+        found = []
+        for entry in map(self.state.steps.entries.__getitem__, self.state.steps.waits):
+            scope = entry.intent.place.scope
+            is_earlier = entry.node == self.node and entry.pass_id[:2] < self.scope.pass_id[:2]
+            if is_earlier and scope.startswith(inside) and not (own and scope.startswith(inside + own.call)):
+                found.append(entry)
+        return found
 
     def unclaimed(self) -> list[StepEntry]:
         """Return the open requests of earlier passes that this one has not reached."""

@@ -39,6 +39,7 @@ class StepEntry:
         previous: The id of the step that had its key in the record before.
         is_superseded: Whether people have let its scope go on without it.
         at: When its state was decided, in unix seconds.
+        new_key: For an inherited action, the id of its item's key, if that was renamed.
         ran_as: For the replay of an action that had other arguments, the call that really ran.
     """
 
@@ -61,6 +62,7 @@ class StepEntry:
     version: int = 0
     seq: int = 0
     at: float = 0.0
+    new_key: str = ""
     ran_as: StepIntent | None = None
 
     @property
@@ -146,7 +148,7 @@ class ScopeRecord(NamedTuple):
     """One scope, and its latest pass.
 
     Attributes:
-        item: The position or key that its item had in that pass.
+        item: The position or key that its item had in that pass. `content` is as in `StepPlace`.
         tools: By key, the id of the latest tool call that has run or was replayed.
         requests: By key, the id of the latest question, and of each call that waits or was rejected.
         expected: The keys of the actions that the pass has to repeat before it is on the record.
@@ -171,6 +173,23 @@ class ScopeRecord(NamedTuple):
     diverged_in: PassId = (0, 0, 0)
     expected_calls: tuple[str, ...] = ()
     passed_over: tuple[str, ...] = ()
+    content: str = ""
+
+
+class CaseMatch(NamedTuple):
+    """The actions that a node may adopt, from the answer "same cases" until it succeeds.
+
+    Attributes:
+        causes: What the answer was about, in the form of `NodeSteps.released`.
+        nodes: Those in which the actions ran.
+        actions: Their ids, by each of these: the scope of the item, its position, the key, the digest and the tool.
+        taken: By the id of an action, that of the copy which an equal call has got.
+    """
+
+    causes: frozenset[str] = frozenset()
+    nodes: tuple[str, ...] = ()
+    actions: FrozenDict[tuple[str, ...]] = FrozenDict()
+    taken: Overlay[str] = Overlay({})
 
 
 @wide
@@ -180,10 +199,11 @@ class NodeSteps(NamedTuple):
     Attributes:
         stamp: Its counts. `item_reruns` adds those of single items, by scope.
         acted: The node's own scope, or its items, if they have acted: the version in which they first did.
-        released: The gone items and the other nodes whose actions people have declared to be different work.
+        released: The gone items, other nodes and moved calls about which people need not be asked any more.
         has_asked: Whether people have decided any of its steps.
         marked: The names of the tools that it has announced.
         unmarked: The other tools that its models have asked for, with the seq of the event that has shown that.
+        renamed: By the id of a dict's key, the scope of its item, if that is not the id itself.
     """
 
     scopes: PackedMap[ScopeRecord] = PackedMap()
@@ -194,6 +214,8 @@ class NodeSteps(NamedTuple):
     has_asked: bool = False
     marked: frozenset[str] = frozenset()
     unmarked: FrozenDict[int] = FrozenDict()
+    renamed: FrozenDict[str] = FrozenDict()
+    match: CaseMatch | None = None
 
 
 NEW_NODE = NodeSteps()
@@ -213,6 +235,7 @@ class StepRecord(NamedTuple):
         given_up: The nodes that wait without an attempt, until any of their requests is decided.
         latest_actions: The digests of its latest actions. `earlier_actions` has those of other runs, with the run.
         without_slot: By node, the fence of an attempt that has found no slot, and why.
+        by_key: By node and key, the id of the latest action in any of its scopes.
     """
 
     entries: Overlay[StepEntry] = Overlay({})
@@ -225,6 +248,7 @@ class StepRecord(NamedTuple):
     latest_actions: tuple[str, ...] = ()
     earlier_actions: FrozenDict[str] = FrozenDict()
     without_slot: FrozenDict[tuple[int, str]] = FrozenDict()
+    by_key: Overlay[str] = Overlay({})
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)
@@ -240,6 +264,10 @@ class StepRecord(NamedTuple):
         while entry is not None and not (entry.may_have_acted or self._has_acted_inside(entry)):
             entry = self.entries.get(entry.previous)
         return entry
+
+    def equal_action(self, node: str, key: str) -> StepEntry | None:
+        """Return the latest action with this key in any scope of a node."""
+        return self.last_action(self.by_key.get(f"{node} {key}", ""))
 
     def _has_acted_inside(self, entry: StepEntry) -> bool:
         """Whether a tool has raised after it has called another action."""
@@ -270,4 +298,7 @@ class StepRecord(NamedTuple):
             running = running.updated({entry.id: entry.node})
         elif entry.id in running:
             running = running.without({entry.id})
-        return self._replace(entries=self.entries.set(entry.id, entry), waits=waits, running=running)
+        by_key = self.by_key
+        if entry.may_have_acted and entry.state != "running":
+            by_key = by_key.set(f"{entry.node} {entry.key}", entry.id)
+        return self._replace(entries=self.entries.set(entry.id, entry), waits=waits, running=running, by_key=by_key)

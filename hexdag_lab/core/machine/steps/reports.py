@@ -5,16 +5,21 @@ from __future__ import annotations
 from ...runs.run import NodeState
 from ...runs.shards import ItemLease
 from ...runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
+from .. import events as ev
 from .. import messages as ms
 from ..execution import maps, shards
 from ..model_calls import grants
+from ..proposals.apply_proposal import voters
+from ..proposals.kinds import rules_for
 from ..step import Step
 from . import waits
-from .announced import AGAIN, REPLACED, drop, grant_for
+from .announced import AGAIN, REPLACED, AnnouncedStep, drop, grant_for
 from .asked_questions import AnnouncedQuestion
-from .passes import pass_id_of
+from .passes import may_be_outdated, pass_id_of
 from .planned_calls import DryRunCall
+from .renamed_keys import AnnouncedKey
 from .tool_calls import AnnouncedCall
+from .whole_numbers import match_whole_numbers
 
 
 def on_report(step: Step, sent: ms.CallsReported) -> None:
@@ -24,6 +29,7 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
     of_models = grants.decide_report(step, m)
     of_steps = [_decide(step, m, intent) for intent in report.intents]
     items = _decide_items(step, m)
+    _follow_new_list(step)
     grants.answer(step, m, of_models, of_steps, items, sent.fence)
     if m is sent:
         counts = (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m)
@@ -31,6 +37,7 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
         counts = step.current(m) is not None
     if counts:
         _end_passes(step, m.node, report)
+        _apply_early_approvals(step)
         waits.wake_decided(step, report.waiting)
         waits.note_idle(step, m.node, is_idle=shards.note_idle(step, m))
 
@@ -42,6 +49,17 @@ def _decide_items(step: Step, m: ms.CallsReported) -> int | ItemLease:
     if of_map.shard is None:
         return maps.decide_items(step, m, of_map)
     return shards.decide_items(step, m, of_map, of_map.shard)
+
+
+def _follow_new_list(step: Step) -> None:
+    """The first report of a map says which items have gone, and which are back."""
+    for e in [event for event in step.events if isinstance(event, ev.ItemsReported)]:
+        if e.report.absent:
+            waiting = step.state.steps.waiting_in(e.node)
+            unused = [entry for entry in waiting if entry.intent.place.root in e.report.absent]
+            drop(step, e.node, unused, f"its item has left {e.node}")
+        if e.report.returned:
+            step.emit(ev.ItemsReturned, node=e.node, version=e.version, items=e.report.returned)
 
 
 def _record_ends(step: Step, m: ms.CallsReported) -> None:
@@ -79,12 +97,27 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
     known = step.state.steps.entries.get(intent.id)
     if known is not None and known.state != "waiting":
         return grant_for(step.state, known)
-    of_calls = AnnouncedCall if step.state.dry_run is None else DryRunCall
-    kind = AnnouncedQuestion if intent.kind == "question" else of_calls
-    announced = kind(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
+    announced = _kind_of(step, intent)(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
     if announced.current.is_outdated:
         return StepGrant("refuse", why="its item has started again")
+    announced.intent = match_whole_numbers(announced.current, intent)
     return announced.decide()
+
+
+def _kind_of(step: Step, intent: StepIntent) -> type[AnnouncedStep]:
+    if intent.renames:
+        return AnnouncedKey
+    if intent.kind == "question":
+        return AnnouncedQuestion
+    return AnnouncedCall if step.state.dry_run is None else DryRunCall
+
+
+def _apply_early_approvals(step: Step) -> None:
+    """A yes that came while its node started again is applied now that the call has been made again."""
+    for id_ in step.state.approved:
+        proposal = step.state.proposals[id_]
+        if proposal.call is not None and not may_be_outdated(step.state, id_):
+            rules_for(proposal).apply(step, voters(proposal))
 
 
 def _end_passes(step: Step, node: str, report: StepReport) -> None:

@@ -17,9 +17,11 @@ from ..execution.shards import wake
 from ..model_calls.grants import ROUTINE
 from ..state import RunState
 from ..step import Step
-from .announced import drop, is_decided
+from .announced import drop, is_decided, withdraw_unawaited
 from .evolve_steps import has_ended
+from .passes import has_caller, restart_ahead
 from .record import StepEntry
+from .replay_rules import RULES, UNCHANGED
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 
@@ -28,6 +30,9 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     """Call this after each message."""
     if step.state.steps.running and isinstance(m, ms.Attach | ms.WorkerSeen | ms.Started | ms.Lost | ms.Unbegun):
         _end_lost_actions(step, before, m)
+    _follow_cases(step)
+    if isinstance(m, ms.Attach):  # release 0.7 has left such votes open
+        withdraw_unawaited(step, [id_ for id_ in step.state.open if step.state.proposals[id_].call is not None])
     if not (step.state.steps.waits or before.ledger.refused or before.ledger.holds or before.steps.given_up):
         return
     events = [event for event in step.events if not isinstance(event, ROUTINE)]
@@ -41,6 +46,9 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     for event in events:
         if isinstance(event, ev.VersionCommitted):
             _restart_edited(step, event.changeset, {*nodes, *before.steps.parked, *before.steps.given_up})
+    if any(isinstance(event, ev.VersionCommitted | ev.NodeStarted) for event in events):
+        for node in nodes:
+            _drop_unusable(step, node)
     decided = {event.proposal for event in events if isinstance(event, _DECISIONS)}
     decided.update(event.question for event in events if isinstance(event, ev.QuestionAnswered))
     wake_decided(step, [id_ for id_, request in step.state.steps.waits.items() if request in decided])
@@ -52,6 +60,33 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     if any(isinstance(event, ev.RunResumed) for event in events):
         for node in sorted({*nodes, *before.ledger.refused}):
             wake(step, node, Wake(has_resumed=True))
+
+
+def _follow_cases(step: Step) -> None:
+    """Carry out the rest of the answer "same cases"."""
+    if not step.state.steps.nodes:
+        return
+    for event in list(step.events):
+        if isinstance(event, ev.NodeSucceeded) and step.state.steps.of_node(event.node).match is not None:
+            step.emit(ev.MatchClosed, node=event.node, version=step.state.version)
+        if isinstance(event, ev.KeysRenamed) and step.state.nodes[event.node].is_under_way:
+            _end_attempt(step, event.node, "its keys were renamed")
+            step.emit(ev.NodeUnparked, node=event.node, version=step.state.version)
+
+
+def _drop_unusable(step: Step, node: str) -> None:
+    unusable = [entry for entry in step.state.steps.waiting_in(node) if _is_unusable(step.state, entry)]
+    drop(step, node, unusable, f"{node} starts afresh")
+    if unusable and node in step.state.steps.given_up:
+        step.emit(ev.NodeUnparked, node=node, version=step.state.version)
+
+
+def _is_unusable(state: RunState, entry: StepEntry) -> bool:
+    """Whether the attempt of a waiting step is over, and no later one could take its request over."""
+    if has_caller(state, entry):
+        return False
+    is_map = state.dag.nodes[entry.node].each is not None
+    return is_map != bool(entry.intent.place.root) or RULES[restart_ahead(state, entry)].votes == "none"
 
 
 def wake_decided(step: Step, ids: Iterable[str]) -> None:
@@ -73,12 +108,23 @@ def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
         step.emit(ev.NodeUnparked, node=node, version=state.version)
     if is_parked or not is_idle or not _has_to_wait(state, node):
         return
+    _drop_passed(step, node)
     if node in state.moves:
         move_now(step, node, state.moves[node].to, "while it waits")
         return
     step.take_back_below(node, f"upstream {node} waits for a decision")
     actions = (state.steps.entries[id_].intent.name for id_, actor in state.steps.running.items() if actor == node)
     step.emit(ev.NodeParked, node=node, version=state.version, in_action=min(actions, default=""))
+
+
+def _drop_passed(step: Step, node: str) -> None:
+    """If an edited scope waits again, it has made all the requests that it makes side by side."""
+    state = step.state
+    waiting = state.steps.waiting_in(node)
+    arrived = {entry.intent.place.scope for entry in waiting if has_caller(state, entry)}
+    left = (entry for entry in waiting if entry.intent.place.scope in arrived and not has_caller(state, entry))
+    passed = [entry for entry in left if restart_ahead(state, entry) not in UNCHANGED]
+    drop(step, node, passed, "its code has taken other steps since")
 
 
 def note_slot_kept(step: Step, m: ms.SlotKept) -> None:

@@ -1,0 +1,61 @@
+"""Asks once whether new keys of a dict are gone items under other names.
+
+It asks before they start, and in the first map that has them. After a fresh answer of a model, neither their values
+in the next map nor their actions would be recognised.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+from ...base.wording import counted
+from ...runs.question import Ask
+from ...runs.steps import StepGrant, is_keyed_scope
+from .. import events as ev
+from .announced import PARK, AnnouncedStep
+from .earlier import later_stages
+from .other_scopes import SAME_CASES, answer_to, ask_whether_new, item_names
+
+
+class AnnouncedKey(AnnouncedStep):
+    """An item with a new key and the value of a gone one, which waits for the word to start."""
+
+    def decide(self) -> StepGrant:
+        state = self.step.state
+        gone = self.intent.gone_items
+        nodes = [self.node, *later_stages(state, self.node)]
+        ask = self._ask(nodes)
+        self.intent = replace(self.intent, ask=ask)
+        if not state.steps.of_node(self.node).released.issuperset(gone):
+            question = answer_to(self, ask)
+            if isinstance(question, StepGrant):
+                return question
+            if question.value == json.dumps(SAME_CASES):
+                self._rename(nodes, question.by)
+                return PARK  # until its map starts again, with the old names
+            for node in nodes:
+                self.step.emit(ev.ActionsReleased, node=node, version=state.version, released=gone, by=question.by)
+        if (request := state.steps.waits.get(self.intent.id)) is not None:
+            return self.record("done", request=request)
+        return StepGrant("run")
+
+    def _ask(self, nodes: list[str]) -> Ask:
+        gone = self.intent.gone_items
+        lost = f"{self.node} has lost {counted(len(gone), 'item')} that had acted"
+        fact = f"{lost}{item_names(self.step.state, nodes, gone)}, and has new keys with the same values"
+        return ask_whether_new(fact, "the new items", "they were only renamed, and keep their results and actions")
+
+    def _rename(self, nodes: list[str], by: str) -> None:
+        if any(isinstance(event, ev.KeysRenamed) for event in self.step.events):  # for another item of this report
+            return
+        state = self.step.state
+        keys = {scope: key for key, scope in state.steps.of_node(self.node).renamed.items()}
+        for node in nodes:
+            scopes = []
+            for new, old in self.intent.renames:
+                if node == self.node or is_keyed_scope(old):
+                    # They swap, so that the old key has a record of its own if it comes back beside the new one.
+                    scopes += [(keys.get(new, new), old), (keys.get(old, old), new)]
+            if scopes:
+                self.step.emit(ev.KeysRenamed, node=node, version=state.version, scopes=tuple(scopes), by=by)
