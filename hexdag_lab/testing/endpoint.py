@@ -15,6 +15,7 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from types import MappingProxyType
 from typing import Any, NamedTuple
+from uuid import uuid4
 
 
 class Misbehaviour(NamedTuple):
@@ -63,9 +64,15 @@ def in_turn(*answers: Any) -> Script:
 class ScriptedEndpoint:
     """A server with the paths /v1/chat/completions and, for Anthropic's SDK and only with texts, /v1/messages.
 
-    `asked` lists the requests. Four characters count as a token."""
+    `asked` lists the requests. Four characters count as a token.
 
-    def __init__(self, script: Script | Any) -> None:
+    Args:
+        script: A function of the prompt, or the one answer to all requests.
+        fresh_ids: Whether each tool call gets a new id, as from a real model. By default, equal requests get equal ids.
+    """
+
+    def __init__(self, script: Script | Any, *, fresh_ids: bool = False) -> None:
+        self._fresh_ids = fresh_ids
         self._script: Script = script if callable(script) else lambda prompt: script
         self.asked: list[ReceivedRequest] = []
         self._released = threading.Event()
@@ -125,8 +132,14 @@ class ScriptedEndpoint:
         if how.drop:
             handler.close_connection = True
             return
-        write = _message if handler.path.partition("?")[0].endswith("/messages") else _completion
-        data = how.body if how.body is not None else write(body, prompt, how.text if said is how else said, how.finish)
+        if said is how:
+            said = how.text
+        if how.body is not None:
+            data = how.body
+        elif handler.path.partition("?")[0].endswith("/messages"):
+            data = _message(body, prompt, said, how.finish)
+        else:
+            data = _completion(body, prompt, said, how.finish, fresh_ids=self._fresh_ids)
         try:
             handler.send_response(how.status)
             handler.send_header("Content-Type", "application/json")
@@ -158,13 +171,14 @@ def _tool_calls(body: dict[str, Any], said: Any) -> list[ToolCall]:
     return [ToolCall("final_result", _json(said))] if "final_result" in tools else []
 
 
-def _completion(body: dict[str, Any], prompt: str, said: Any, finish: str) -> bytes:
+def _completion(body: dict[str, Any], prompt: str, said: Any, finish: str, *, fresh_ids: bool = False) -> bytes:
     functions = [{"name": call.name, "arguments": _json(call.arguments)} for call in _tool_calls(body, said)]
     text = "".join(function["arguments"] for function in functions) if functions else _json(said)
     message: dict[str, Any] = {"role": "assistant", "content": None if functions else text}
     if functions:
+        turn = uuid4().hex[:20] if fresh_ids else len(body["messages"])
         message["tool_calls"] = [
-            {"id": f"call_{len(body['messages'])}_{number}", "type": "function", "function": function}
+            {"id": f"call_{turn}_{number}", "type": "function", "function": function}
             for number, function in enumerate(functions)
         ]
     counts = {"prompt_tokens": len(prompt) // 4, "completion_tokens": len(text) // 4}

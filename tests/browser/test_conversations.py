@@ -38,7 +38,7 @@ pn.Column(ticket, widgets.Conversation(run, "work", ticket, by="dana")).servable
 
 @pytest.fixture
 def url():
-    with ScriptedEndpoint(shop.clerk) as model:
+    with ScriptedEndpoint(shop.clerk, fresh_ids=True) as model:
         yield model.url
 
 

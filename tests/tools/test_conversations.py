@@ -38,7 +38,7 @@ from tests.views.screens import Screen
 
 @pytest.fixture(scope="module")
 def url():
-    with ScriptedEndpoint(shop.clerk) as endpoint:
+    with ScriptedEndpoint(shop.clerk, fresh_ids=True) as endpoint:
         yield endpoint.url
 
 

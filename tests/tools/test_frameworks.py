@@ -66,6 +66,7 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
         answer = "heard" if "far too much" in prompt else "not heard"
         if CORRECTED.search(prompt):
             answer += " of both"
+        answer += f", in wording {len(model.asked)}"
         return ToolCall("final_answer", {"answer": answer}) if name == "smolagents" else answer
 
     def decide():
@@ -78,7 +79,7 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
                 vote.vote(ME, "reject", "far too much")
         return run.status != "RUNNING"
 
-    with ScriptedEndpoint(script) as model:
+    with ScriptedEndpoint(script, fresh_ids=True) as model:
         monkeypatch.setenv("OPENAI_BASE_URL", model.url)
         monkeypatch.setenv("OPENAI_API_KEY", "none")
         given = {"start": partial(start, restartable.lab, tickets=list(TICKETS))}
@@ -87,6 +88,6 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
         suspended(run, "solve")
         run = restartable.restart(run)
         until(decide)
-        assert result(run, "solve") == ["heard", "heard of both"]
         assert sorted(lines(book)) == ["10", "20", "60", "65"]
+        assert [answer.partition(",")[0] for answer in result(run, "solve")] == ["heard", "heard of both"]
         assert (len(model.asked), len(run.proposals)) == (4, 4)

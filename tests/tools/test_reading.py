@@ -64,7 +64,7 @@ def test_an_unmarked_tool_is_listed_from_the_messages(lab, book):
                 messages.append({"role": "tool", "tool_call_id": call["id"], "content": value})
 
     calls = [ToolCall("weather", {"city": "Oslo"}), ToolCall("pay", {"amount": 5})]
-    with ScriptedEndpoint(in_turn(calls, "done")) as model:
+    with ScriptedEndpoint(in_turn(calls, "done"), fresh_ids=True) as model:
         result(run := start(lab, work, book=book, url=model.url))
     assert outline(run.steps(work)[1:], "name", "result", "recorded") == [
         ("weather", "rain in Oslo", False),

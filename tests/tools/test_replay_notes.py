@@ -59,7 +59,7 @@ def test_unmarked_tools_are_named_once_in_the_story_and_on_the_card_of_an_edit(l
                 pay(book, turn)
 
     turns = [ToolCall("pay"), ToolCall("mail")], ToolCall("pay_renamed"), ToolCall("mail"), ToolCall("final_result")
-    with ScriptedEndpoint(in_turn(*turns, "done")) as model:
+    with ScriptedEndpoint(in_turn(*turns, "done"), fresh_ids=True) as model:
         lab.add_agent(hx.Agent("clerk"))
         result(run := start(lab, work, book=book, url=model.url))
     edit = run.set_params(work, {"words": "run"}, by="clerk")

@@ -336,7 +336,7 @@ def test_actions_that_one_answer_asked_for_come_in_any_order(lab, book):
             raise OSError
         return pay(book, 3), pay(book, 2), pay(book, 1)
 
-    with ScriptedEndpoint([ToolCall("pay")] * 3) as model:
+    with ScriptedEndpoint([ToolCall("pay")] * 3, fresh_ids=True) as model:
         assert result(start(lab, work, book=book, url=model.url)) == ("receipt 3", "receipt 2", "receipt 1")
 
 
