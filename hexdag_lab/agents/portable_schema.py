@@ -13,10 +13,12 @@ _ANY_VALUE = [*_SCALARS, {"type": "array", "items": {"anyOf": _SCALARS}}]
 
 
 def portable(schema: dict[str, Any]) -> dict[str, Any]:
-    """Return a schema without `oneOf`, `discriminator`, `const`, and values of no type."""
+    """Return a schema without `oneOf`, `discriminator`, `const`, `prefixItems`, and values of no type."""
     made = {key: value for key, value in schema.items() if key != "discriminator"}
     if "oneOf" in made:
         made["anyOf"] = made.pop("oneOf")
+    if made.get("type") == "array":
+        made["items"] = _item_schema([*made.pop("prefixItems", ()), made.get("items")])
     if made.get("maxItems", 0) > MAX_BOUND:
         del made["maxItems"]
     if "const" in made:
@@ -32,4 +34,17 @@ def portable(schema: dict[str, Any]) -> dict[str, Any]:
         made["anyOf"] = [portable(part) for part in made["anyOf"]]
     if isinstance(made.get("items"), dict):
         made["items"] = portable(made["items"])
+    if isinstance(values := made.get("additionalProperties"), dict) and values:
+        made["additionalProperties"] = portable(values)
     return made
+
+
+def _item_schema(parts: list[Any]) -> dict[str, Any]:
+    """Return one schema for all positions of a tuple. OpenAI refuses an array without `items`."""
+    kinds: list[dict[str, Any]] = []
+    for part in parts:
+        if isinstance(part, dict) and part not in kinds:
+            kinds.append(part)
+    if len(kinds) > 1:
+        return {"anyOf": kinds}
+    return kinds[0] if kinds else {}

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from pydantic import BaseModel, Field, ValidationError
+from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 import hexdag_lab as hx
 from hexdag_lab.agents.answers import change_form, change_of
@@ -152,3 +152,26 @@ def test_the_largest_form_keeps_to_the_providers_rules():
         if part.get("type") == "object":
             assert part["properties"]
             assert part["additionalProperties"] is False
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (tuple[int, int], [1, 2]),
+        (tuple[str, float] | None, ["a", 0.5]),
+        (tuple[()], []),
+        (tuple, [1, "a"]),
+        (list[tuple[str, tuple[int, int]]], [["a", [1, 2]]]),
+        (dict[str, tuple[int, int]], {"a": [1, 2]}),
+    ],
+)
+def test_a_tuple_is_an_array_with_items(kind, value):
+    import jsonschema
+
+    def check(part):
+        assert "prefixItems" not in part
+        assert part.get("type") != "array" or part["items"]
+        return part
+
+    schema = json.loads(json.dumps(portable(TypeAdapter(kind).json_schema())), object_hook=check)
+    jsonschema.validate(value, schema)
