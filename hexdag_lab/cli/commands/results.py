@@ -98,6 +98,8 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         seen = run.seq
         proposal = change(run, options)
         print(f"{proposal.id}: {proposal.state}, {proposal.summary}; {proposal.why}")
+        if proposal.effect is not None and proposal.effect.not_undone:
+            print(f"It {proposal.effect.warning}.")
         if not lab.leads or proposal.state != "APPLIED":
             return 0 if proposal.state in ("OPEN", "APPROVED", "APPLIED") else 1
         console = screen()

@@ -140,6 +140,8 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     notes += filter(None, [describe_weightless_owner(state, proposal)])
     notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)
+    if proposal.effect is not None and proposal.effect.not_undone:
+        notes.append(proposal.effect.warning)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))
     notes += revision_notes(state, proposal, viewer)

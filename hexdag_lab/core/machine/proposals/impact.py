@@ -19,6 +19,7 @@ from ...runs.plan import Plan, is_blocked
 from ...runs.run import NodeRecord, NodeState
 from ..budget.item_costs import expected_cost
 from ..state import RunState
+from .lasting_actions import actions_not_undone
 
 
 def effect_of(state: RunState, rebased: Changeset, made: Plan, seed: str, at: float) -> Effect:
@@ -34,11 +35,12 @@ def effect_of(state: RunState, rebased: Changeset, made: Plan, seed: str, at: fl
         work=spread(seconds), spend=spread(spend), usual=pace.usual, known=all(pace.known(spec) for spec in gained),
         untimed=sum(not pace.timed(spec) for spec in gained),
     )  # fmt: skip
-    kept = sum(rec.state in (NodeState.SUCCEEDED, NodeState.RUNNING) for rec in state.nodes.values())
-    kept -= len([n for n in (*made.rerun, *made.restart, *made.cancel) if busy(state, n)])
+    kept = sum(map(_has_work, state.nodes.values()))
+    kept -= sum(busy(state, name) for name in {*made.rerun, *made.restart, *made.cancel})
     return Effect(
         kept, made.start, made.restart, made.cancel, made.rerun, made.losses, _cost(state, rebased, made),
         estimate.work[0], lost(state, made, at), (len(state.dag.waves), len(target.waves)), estimate,
+        not_undone=actions_not_undone(state, rebased),
     )  # fmt: skip
 
 
@@ -52,6 +54,7 @@ def effect_now(state: RunState, rebased: Changeset, made: Plan, proposal: Propos
     )
     same = found == voted and state.measured < proposal.electorate.opened_at
     found = replace(found, lost=lost(state, made, at), cost=_cost(state, rebased, made))
+    found = replace(found, not_undone=actions_not_undone(state, rebased))
     if voted.estimate is None or same:
         return found  # nothing that the estimate rests on has changed
     gained, _ = gains(state, rebased, made)
@@ -87,7 +90,10 @@ def lost(state: RunState, made: Plan, at: float) -> float:
 
 def busy(state: RunState, name: str) -> bool:
     """Whether a node runs or has its result."""
-    rec = state.nodes[name]
+    return _has_work(state.nodes[name])
+
+
+def _has_work(rec: NodeRecord) -> bool:
     return rec.state is NodeState.SUCCEEDED or rec.is_under_way
 
 
