@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
+from ..core.base.data_secrets import masked_data
 from ..core.base.errors import HexdagError
 from ..core.base.persistent.overlay import Overlay
 from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
@@ -23,6 +24,7 @@ from ..core.runs.run import Failure, NodeState
 from ..lab import Run
 from ..runtime.publish.run_view import Read, RunView
 from ..worker.metrics import VALUE
+from ..worker.results.masks import environment_secrets
 from ..worker.results.preview import TEXT, Preview, parts_of, preview_of
 from .fixes import FIXES
 
@@ -98,6 +100,7 @@ class AssistantView:
             return ""
         if preview_of(value).text != self.preview(node).text:  # her own `preview=` decides what is shown
             return ""
+        value = masked_data("", value, environment_secrets())
         return value if isinstance(value, str) else repr(value)
 
     def figures(self, node: str, read: Read) -> list[str]:

@@ -53,11 +53,11 @@ def test_so_does_a_revert_to_a_version_without_results(lab, book):
 
 
 def test_a_replay_leaves_nothing_to_undo(lab, book):
-    def work(book):
-        return pay(book, 10)
+    def work(book, ending="."):
+        return pay(book, 10) + ending
 
     result(run := start(lab, work, book=book))
-    run.rerun("work")
+    run.set_params("work", {"ending": "!"})
     result(run)
     assert run.revert(to=1).effect.not_undone == ()
 

@@ -1,13 +1,14 @@
 """What counts as a secret, and how it is masked in an error, a shell line or a file of settings.
 
-All rules are here. `dag/code/secrets.py` applies them to Python and to values. Masked code also runs, in the sandbox,
+`dag/code/secrets.py` applies these rules to Python, and `data_secrets.py` to data. Masked code runs in the sandbox,
 so a mask on an ordinary text does harm: an ambiguous name such as `key` needs a value that looks random.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 
 from .urls import hide_passwords
 
@@ -69,35 +70,46 @@ _SHELL_VALUE = r"""(?P<value>[^\s"'`\\${=-][^\s"'`\\;&|]*)"""
 _QUOTED = re.compile(rf"""{_NAME}(?:\\?["']\]?)?(?:: *\w+)? *(?::=|[:=]) *(?:\(\s*)?{_QUOTED_VALUE}""")
 _IN_CALL = re.compile(rf"""(?:getenv|putenv|setdefault)\(\s*["']{_NAME}["'],\s*{_QUOTED_VALUE}""")
 _BARE = re.compile(rf"{_NAME}(?P<sign>=|: +| = ){_BARE_VALUE}")
-_IN_SHELL = tuple(
+_IN_LINE = r"(?:.|(?<=\\)\n)"  # a backslash continues a command
+_ASSIGNMENTS = tuple(re.compile(rf"{_NAME}={value}") for value in (_QUOTED_VALUE, _SHELL_VALUE))
+_FLAGS = tuple(
     re.compile(rf"{before}{value}", re.MULTILINE)
     for before in (
-        rf"{_NAME}=",
-        r"(?<!\S)--(?P<name>[\w-]+) +",
+        r"(?<!\S)--(?P<name>[\w-]+)(?:=| +)",
         r"(?:%(?:set_)?env|\bsetx?(?:env)?) +(?P<name>[\w.-]+)[ =]+",
         r"""(?:-H|--header) +["'](?P<name>[\w-]+): *(?!Bearer|Basic|[Tt]oken )""",
-        r"\b(?:curl|wget)\b.{0,500}? (?:-u|--user) *[\"']?[^\s:]*:",
-        r"(?:\b(?:mysql\w*|mariadb)\b.{0,200}? -p|\b(?:sshpass|docker login|az login|twine)\b.{0,200}? -p +)",
-        r"\bredis-cli\b.{0,200}? -a +",
+        rf"\b(?:curl|wget)\b{_IN_LINE}{{0,500}}? (?:-[fiksSLv]*u|--(?:proxy-)?user)[ =]*[\"']?[^\s:]*:",
+        rf"\b(?:mysql\w*|mariadb)\b{_IN_LINE}{{0,200}}? -p",
+        rf"\b(?:sshpass|docker login|az login|twine|mongo(?:sh|dump|restore))\b{_IN_LINE}{{0,200}}? -p *",
+        rf"\bredis-cli\b{_IN_LINE}{{0,200}}? -a +",
         r"\bwandb login +(?:--\w+ +)*",
     )
     for value in (_QUOTED_VALUE, _SHELL_VALUE)
 )
+_SUBCOMMAND = re.compile(r"\$\([^() ]+ [^()]*\)|`[^` ]+ [^`]*`")
 _SETTING = re.compile(rf"""{_NAME}["']?[ \t]*[:=][ \t]*["']?(?P<value>[^\s"',{{\[][^\r\n"']*)""")
 _FOREIGN_SETTING = re.compile(
     r"""(?i)((?:auth|key|passw|secret|token)[\w-]*"?\s*[:=]\s*)(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*')"""
 )
-_HINT = re.compile(rf"{_STEM}|(?i:bearer|login)|://| -[apu]|--user|oracle:")
+_HINT = re.compile(rf"{_STEM}|(?i:bearer|login)|://| -[apu]|--user|oracle:|curl ")
+_PART_OF_HINT = re.compile(r"key|auth|credential|pa[st]|pw|secret|token|sig|cookie|bearer|login|://| -|--|oracle:")
+_MIN_KEY_LENGTH = 20  #: of all that `_KNOWN_KEY` finds
+
+IsSecret = Callable[[str, str], bool]
+"""Tells from a name and a value whether that is a secret."""
 
 
 def may_have_secret(text: str) -> bool:
     """Return False for most texts that have none, and quickly."""
-    return bool(_HINT.search(text) or _KNOWN_KEY.search(text))
+    if _PART_OF_HINT.search(text.lower()) and _HINT.search(text):  # the first is several times faster
+        return True
+    has_long_word = max(map(len, text.split()), default=0) >= _MIN_KEY_LENGTH
+    return has_long_word and bool(_KNOWN_KEY.search(text))
 
 
 def is_secret_name(name: str) -> bool:
     """Return whether a name alone says that its value is a secret, as `db_password` and `apiKey` do."""
-    words = _snake_case(name)
+    words = snake_case(name)
     return bool(_SECRET_NAME.search(words)) and not _ORDINARY_NAME.search(words)
 
 
@@ -107,7 +119,7 @@ def is_named_secret(name: str, value: str) -> bool:
         return False
     if is_secret_name(name):
         return True
-    words = _snake_case(name)
+    words = snake_case(name)
     if _ORDINARY_NAME.search(words) or not _AMBIGUOUS_NAME.search(words):
         return False
     is_like_variable = name.isupper() and "_" in name  # as in MAPS_KEY, whose value need not have a digit
@@ -132,13 +144,14 @@ def masked_known(text: str, secrets: Iterable[str], mask: str = HIDDEN) -> str:
     return text
 
 
-def masked_text(text: str) -> str:
+def masked_text(text: str, is_secret: IsSecret = is_named_secret) -> str:
     """Return an error, a comment or other prose with "<hidden>" for each secret. It keeps its lines."""
     if not may_have_secret(text):
         return text
     text = _AUTHORIZATION.sub(_mask_authorization, _masked_by_look(text))
-    text = _IN_CALL.sub(_mask_named, _QUOTED.sub(_mask_quoted, text))
-    return _BARE.sub(_mask_bare, text)
+    text = _QUOTED.sub(partial(_mask_quoted, is_secret), text)
+    text = _IN_CALL.sub(_mask_named, text)
+    return _BARE.sub(partial(_mask_bare, is_secret), text)
 
 
 def masked_fragment(text: str) -> str:
@@ -148,9 +161,16 @@ def masked_fragment(text: str) -> str:
 
 def masked_shell(text: str) -> str:
     """Return a line magic or shell code with its secrets masked, as in `%env TOKEN <hidden>`."""
-    for pattern in _IN_SHELL:
-        text = pattern.sub(_mask_in_shell, text)
-    return masked_text(text)
+    for pattern in _ASSIGNMENTS:
+        text = pattern.sub(_mask_named, text)
+    return masked_text(masked_flags(text))
+
+
+def masked_flags(text: str, is_secret: IsSecret = is_named_secret) -> str:
+    """Return a text without the secrets that its commands take, as in `curl -u ada:<hidden>`."""
+    for pattern in _FLAGS:
+        text = pattern.sub(partial(_mask_flag, is_secret), text)
+    return text
 
 
 def masked_settings(text: str) -> str:
@@ -175,7 +195,7 @@ def _is_masked_form(masked: str, line: str) -> bool:
     return re.fullmatch(pattern, line) is not None
 
 
-def _snake_case(name: str) -> str:
+def snake_case(name: str) -> str:
     return _WORD_START.sub("_", name).lower()
 
 
@@ -189,15 +209,16 @@ def _mask(match: re.Match[str], group: str = "value") -> str:
     if _PLACEHOLDER.fullmatch(match[group]):
         return match[0]
     start, end = (position - match.start() for position in match.span(group))
-    return match[0][:start] + HIDDEN + match[0][end:]
+    commands = "".join(_SUBCOMMAND.findall(match[group]))  # a shell would run them, so a voter has to see them
+    return match[0][:start] + HIDDEN + commands + match[0][end:]
 
 
 def _mask_login(match: re.Match[str]) -> str:
     return _mask(match, match.lastgroup or "value")
 
 
-def _mask_named(match: re.Match[str]) -> str:
-    return _mask(match) if is_named_secret(match["name"], match["value"]) else match[0]
+def _mask_named(match: re.Match[str], is_secret: IsSecret = is_named_secret) -> str:
+    return _mask(match) if is_secret(match["name"], match["value"]) else match[0]
 
 
 def _is_like_word(value: str) -> bool:
@@ -209,22 +230,24 @@ def _mask_authorization(match: re.Match[str]) -> str:
     return _mask(match) if match["header"] or is_token else match[0]
 
 
-def _mask_quoted(match: re.Match[str]) -> str:
+def _mask_quoted(is_secret: IsSecret, match: re.Match[str]) -> str:
     """A prompt may well say {"token": "word"}."""
     is_prose = _WORD_OF_PROSE.fullmatch(match["name"]) and _is_like_word(match["value"])
-    return match[0] if is_prose or HIDDEN in match["value"] else _mask_named(match)
+    return match[0] if is_prose or HIDDEN in match["value"] else _mask_named(match, is_secret)
 
 
-def _mask_bare(match: re.Match[str]) -> str:
+def _mask_bare(is_secret: IsSecret, match: re.Match[str]) -> str:
     """Neither "wrong password: try again" nor `connect(password=password)` has a secret."""
     value = match["value"]
     follows = match.string[match.end() : match.end() + 1]
     is_argument = follows in (",", ")") and re.fullmatch(r"[A-Za-z_.]+", value)
     is_unclear = match["sign"] != "=" or _WORD_OF_PROSE.fullmatch(match["name"])
-    return match[0] if is_argument or (is_unclear and (_is_like_word(value) or "://" in value)) else _mask_named(match)
+    if is_argument or (is_unclear and (_is_like_word(value) or "://" in value)):
+        return match[0]
+    return _mask_named(match, is_secret)
 
 
-def _mask_in_shell(match: re.Match[str]) -> str:
+def _mask_flag(is_secret: IsSecret, match: re.Match[str]) -> str:
     """A pattern without a name is that of a password's flag."""
     name = match.groupdict().get("name")
-    return _mask(match) if name is None or is_named_secret(name, match["value"]) else match[0]
+    return _mask(match) if name is None or is_secret(name, match["value"]) else match[0]

@@ -8,7 +8,9 @@ from decimal import Decimal
 from numbers import Real
 from typing import Any
 
+from ...core.base.data_secrets import masked_data
 from ...core.base.field_types import brief
+from ...worker.results.masks import environment_secrets
 from .item_frames import MAX_DEPTH, fields_of
 
 ABSENT: Any = object()  #: stands for a field that a value lacks, and for a value that is not there
@@ -49,6 +51,23 @@ def whole_text(value: Any, *, indent: int | None = None) -> str:
         return str(value)
     except Exception:  # `str` runs the code of any class, and a value may contain itself
         return brief(value)
+
+
+def shown_text(value: Any, name: str = "", *, indent: int | None = None, most: int | None = None) -> str:
+    """Return `whole_text` without secrets, for a screen or a file.
+
+    Args:
+        name: That of its field or column, such as "item.api_key".
+        most: The length beyond which the text may be incomplete.
+    """
+    if value is ABSENT:
+        return ""
+    try:
+        plain = _plain(value)
+    except Exception:  # as in `whole_text`
+        plain = brief(value)
+    field = name.rpartition(".")[2]
+    return whole_text(masked_data(field, plain, environment_secrets(), most=most), indent=indent)
 
 
 def _plain(value: Any) -> Any:

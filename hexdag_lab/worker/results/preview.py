@@ -7,7 +7,6 @@ makes a node fail. Text and tables are bounded, and of HTML or scripts in a resu
 from __future__ import annotations
 
 import json
-import reprlib
 import threading
 import time
 from base64 import b64decode, b64encode
@@ -25,6 +24,7 @@ from ...core.runs.value import Kept
 from ..metrics import metrics_of
 from ..process.timeout import Stopped
 from . import preview_tables
+from .masks import MaskedRepr, masked_by_name, masked_start
 from .preview_html import html_of
 from .preview_pictures import MOST_IMAGE, bundle_of, png_of_bundle, png_of_figure, png_of_image, png_of_repr, scaled
 from .preview_records import fields_of, is_long_text, of_records
@@ -195,13 +195,13 @@ def _plain(value: Any) -> Preview:
         text = f"{value:g}" if isinstance(value, float) else str(value)
         exact = isinstance(value, Integral) and abs(number) >= EXACT
         return Preview("number", text, int(value) if exact else number)
-    text = value if isinstance(value, str) else repr(value)
+    text = masked_start(value, MAX_DOCUMENT) if isinstance(value, str) else repr(value)
     beginning = text[:TEXT]
     is_encoded = beginning.isascii() and len(beginning.split()) == 1  # such as base64, which nobody reads
     return Preview("text", shortened(text, TEXT), shortened(text, TEXT if is_encoded else MAX_DOCUMENT))
 
 
-_SHORT = reprlib.Repr()
+_SHORT = MaskedRepr()
 _SHORT.maxlevel, _SHORT.maxdict, _SHORT.maxlist, _SHORT.maxtuple, _SHORT.maxset = 3, 12, 8, 8, 8
 _SHORT.maxstring = _SHORT.maxother = CELL
 
@@ -218,7 +218,7 @@ def _structure(value: Any) -> Preview:
     if isinstance(value, bytes | bytearray | memoryview):
         size = f"{memoryview(value).nbytes:,} bytes"
         return Preview("text", size, {"outline": [size]})
-    text = _SHORT.repr(value) if isinstance(value, list | tuple | dict | set) else repr(value)
+    text = _SHORT.repr(value) if isinstance(value, list | tuple | dict | set) else masked_start(repr(value), TEXT)
     small = isinstance(value, Mapping) and len(value) <= COLUMNS  # larger ones have no metrics
     numeric = small and all(isinstance(item, Number) for item in value.values())
     return Preview("text", shortened(text, TEXT), {"outline": outline_of(value), "numeric": numeric})
@@ -247,6 +247,7 @@ def _has_parts(value: Any, depth: int) -> bool:
 
 def _parts(value: Any, depth: int) -> Preview:
     items, count = _items(value)
+    items = [(name, masked_by_name(name, item)) for name, item in items]
     parts = [_part(shortened(str(name)), _guarded(_made, item, depth - 1)) for name, item in items]
     lines = [shortened(f"{part['name']}: {' '.join(part['text'].split())}", 80) for part in parts]
     lines += [and_more(count - len(parts))] if count > len(parts) else []

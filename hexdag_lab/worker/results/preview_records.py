@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import json
-import reprlib
 from dataclasses import fields, is_dataclass
 from itertools import islice
 from typing import Any
 
 from ...core.base.wording import counted
+from .masks import MaskedRepr, masked_by_name, masked_start
 from .preview_tables import CELL, COLUMNS, TablePreview, cell_of, shortened
 
 MAX_ROWS = 50
 MAX_CELL = 200  #: characters
 MAX_SIZE = 24_000  #: characters of all rows, as JSON
 
-_NESTED = reprlib.Repr()
+_NESTED = MaskedRepr()
 _NESTED.maxlevel = 2
 _NESTED.maxstring = _NESTED.maxother = CELL
 
@@ -63,7 +63,7 @@ def of_records(value: Any) -> TablePreview | None:
     names = list(dict.fromkeys(name for record in records for name in islice(record or (), COLUMNS + 1)))
     shown = names[:COLUMNS]
     heads = [shortened(str(name)) for name in shown]
-    rows = [[_cell((record or {}).get(name, "")) for name in shown] for record in records]
+    rows = [[_cell(masked_by_name(name, (record or {}).get(name, ""))) for name in shown] for record in records]
     if None in records:
         heads.append("(not a record)" if shown else "value")
         for row, record, item in zip(rows, records, first.values(), strict=True):
@@ -86,7 +86,7 @@ def of_records(value: Any) -> TablePreview | None:
 
 def _cell(value: Any) -> Any:
     if isinstance(value, str):
-        return shortened(value, MAX_CELL)
+        return shortened(masked_start(value, MAX_CELL), MAX_CELL)
     if isinstance(value, list | tuple | dict | set | bytes):
         return shortened(_NESTED.repr(value), MAX_CELL)
     return cell_of(value)

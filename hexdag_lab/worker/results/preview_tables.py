@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.field_types import DirectedNumber
 from ..process.timeout import Stopped
+from .masks import masked_by_name, masked_start
 
 ROWS, COLUMNS = 10, 30  #: the part of a table that is shown
 CELL = 60  #: characters that are shown of a cell
@@ -70,7 +71,7 @@ def cell_of(value: Any) -> Any:
             return value
         if type(value) is float and isfinite(value):
             return value
-        return shortened(str(value))
+        return shortened(masked_start(str(value), CELL))
     return f"<{shortened(type(value).__name__)}>"
 
 
@@ -99,7 +100,7 @@ def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width:
         heads.append(_described(column, measure=time.thread_time() < deadline))
         cells.append([UNREAD] * rows)
         with _IgnoreErrors():
-            cells[-1] = [cell_of(value) for value in column.head()]
+            cells[-1] = [cell_of(masked_by_name(column.name, value)) for value in column.head()]
     size = size or _size(shape)
     names = ", ".join(head["name"] for head in heads[:8]) + (", …" if width > 8 else "")
     data = {"shape": list(shape), "columns": heads, "rows": [[each[row] for each in cells] for row in range(rows)]}

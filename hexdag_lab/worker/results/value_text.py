@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from reprlib import Repr
 from typing import Any
 
 from ...core.base.field_types import brief, encodable
 from ...core.base.wording import shortened
+from .masks import MaskedRepr, masked_start
 
 MAX_PART = 300  #: characters of a text or an object inside a value
 
-_SHORT = Repr()
-_SHORT.maxstring = _SHORT.maxother = MAX_PART
-_SHORT.maxlevel = 3
+_SHORT, _MASKED = Repr(), MaskedRepr()
+for _each in (_SHORT, _MASKED):
+    _each.maxstring = _each.maxother = MAX_PART
+    _each.maxlevel = 3
 _LEFT_OUT = re.compile(r"(, |[\[{(])\.\.\.[,\]})]|\d{17}\.\.\.\d")  # as reprlib and NumPy mark it
 
 
@@ -25,8 +26,20 @@ def is_cut(text: str, most: int) -> bool:
 
 
 def value_text(value: Any, most: int) -> str:
-    as_text: Callable[[Any], str] = str if type(value) is str else _SHORT.repr
+    """Return the beginning of a value, without secrets."""
+    if type(value) is str:
+        value = masked_start(value, most)
+    return _beginning(value, most, _MASKED)
+
+
+def unmasked_text(value: Any, most: int) -> str:
+    """Return the beginning of a value that names something. Masks would give two things one name."""
+    return _beginning(value, most, _SHORT)
+
+
+def _beginning(value: Any, most: int, short: Repr) -> str:
     try:
-        return encodable(shortened(as_text(value), most))
+        text = value if type(value) is str else short.repr(value)
+        return encodable(shortened(text, most))
     except Exception:  # an int with too many digits
         return brief(value)

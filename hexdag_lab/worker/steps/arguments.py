@@ -19,8 +19,9 @@ from uuid import UUID
 
 from pydantic_core import to_jsonable_python
 
+from ...core.base.data_secrets import masked_data
 from ...core.base.field_types import encodable
-from ...core.base.secrets import HIDDEN, is_named_secret, masked_known, masked_text
+from ...core.base.secrets import HIDDEN
 from ...core.base.wording import shortened
 from ...core.dag.code.own_code import is_own, package_of
 from ...core.runs.steps import MAX_ARGUMENTS
@@ -138,18 +139,8 @@ def digest_of(*described: Any) -> str:
 
 def text_of(described: Mapping[str, Any], secrets: list[str]) -> tuple[str, bool]:
     """Return described arguments as people get to see them, and whether that is cut."""
-    shown = {name: _masked(name, value, secrets) for name, value in described.items()}
+    shown = masked_data("", dict(described), secrets)
     text = json.dumps(shown, ensure_ascii=False)
     if len(text) <= MAX_ARGUMENTS:
         return text, False
     return json.dumps({name: shortened(_as_key(value), MAX_CUT_VALUE) for name, value in shown.items()}), True
-
-
-def _masked(name: str, value: Any, secrets: list[str]) -> Any:
-    if isinstance(value, dict):
-        return {key: _masked(key, part, secrets) for key, part in value.items()}
-    if isinstance(value, list):
-        return [_masked(name, part, secrets) for part in value]
-    if not isinstance(value, str):
-        return value
-    return HIDDEN if is_named_secret(name, value) else masked_text(masked_known(value, secrets))

@@ -1,0 +1,83 @@
+"""Masks secrets in the data that people decide on: the arguments of calls, items and previews.
+
+In code, `token = "…"` is nearly always a secret. In data it may be a currency, and a mask would hide what is approved.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import lru_cache
+from itertools import islice
+from typing import Any
+
+from .secrets import HIDDEN, is_named_secret, masked_flags, masked_known, masked_text, may_have_secret, snake_case
+
+_UUID = r"[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}"
+_OF_LOGIN = re.compile(r"access|admin|api|app|auth|bearer|bot|client|master|passw|private|refresh|secret|session|sign")
+#: Names with a second meaning, and the values that have it.
+_READABLE = (
+    (re.compile(r"(?:^|_)token(?:_|\d?$)"), re.compile(r"\D{1,7}|[A-Z]?[a-z]{1,11}|\d?[A-Z]{1,9}\d?|0x[\da-fA-F]{40}")),
+    (re.compile(r"(?:^|_)(?:page|next|continuation|idempotency)_token$"), re.compile(r".*")),
+    (re.compile(r"^key$"), re.compile(rf"(?:[A-Z]?[a-z_-]{{3,}}|[\d-]{{4,}})/.*|[\da-f]{{1,16}}|{_UUID}")),
+    (re.compile(r"(?:^|_)(?:blob|case|customer|file|invoice|issue|item|order|record|ticket)_key$"), re.compile(r".*")),
+)
+_PROGRAM_FIELDS = ("command", "cmd", "program", "executable")
+_ENDS_A_WORD = re.compile(r"""[\s"'`\\;&|]""")
+
+
+@lru_cache(maxsize=1024)  # all rows have the same names
+def _may_name_secret(name: str) -> bool:
+    return may_have_secret(name)
+
+
+def is_secret_field(name: str, value: str) -> bool:
+    """Return whether a text is a secret under this name: `token="x7Kq92…"` is, and `token="USDC"` is not."""
+    if not (_may_name_secret(name) and is_named_secret(name, value)):
+        return False
+    words = snake_case(name)
+    if name.isupper() or _OF_LOGIN.search(words):
+        return True
+    return not any(names.search(words) and values.fullmatch(value) for names, values in _READABLE)
+
+
+def masked_field(name: str, text: str, known: Sequence[str]) -> str:
+    """Return a text, which may be a command, without secrets. Those that are `known` are masked anywhere."""
+    if is_secret_field(name, text):
+        return HIDDEN
+    text = masked_known(text, known)
+    if not may_have_secret(text):
+        return text
+    return masked_text(masked_flags(text, is_secret_field), is_secret_field)
+
+
+def masked_data(name: str, value: Any, known: Sequence[str], *, most: int | None = None, program: str = "") -> Any:
+    """Return JSON data without secrets.
+
+    Args:
+        most: Cuts each text, list and dict to this length first, for a caller that shows far less.
+        program: The program whose arguments the value may be.
+    """
+    if isinstance(value, str):
+        return masked_field(name, value[:most], known)
+    if isinstance(value, list):
+        return [masked_data(name, part, known, most=most) for part in masked_argv(value[:most], program)]
+    if not isinstance(value, dict):
+        return value
+    program = next((value[field] for field in _PROGRAM_FIELDS if isinstance(value.get(field), str)), "")
+    fields = islice(value.items(), most)
+    return {key: masked_data(str(key), part, known, most=most, program=program) for key, part in fields}
+
+
+def masked_argv(words: Sequence[Any], program: str = "") -> list[Any]:
+    """Mask the passwords in a list such as `["curl", "-u", "ada:…"]`. Any other list stays as it is."""
+    if not any(isinstance(word, str) and word.startswith(("-", "login")) for word in words):
+        return list(words)
+    # No shell reads them, so a blank or a quote is part of its word.
+    plain = [_ENDS_A_WORD.sub("_", word) if isinstance(word, str) else "_" for word in words]
+    line = masked_flags(" ".join([program, *plain]), is_secret_field)
+    shown = list(words)
+    for position, masked in enumerate(line.split(" ")[-len(words) :]):
+        if masked != plain[position] and HIDDEN in masked:
+            shown[position] = str(words[position])[: masked.index(HIDDEN)] + HIDDEN
+    return shown
