@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ..base.canon import hash_of
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
+from ..base.wording import counted
 from ..dag.cells import CELLS
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
@@ -177,6 +178,7 @@ class Effect:
         waves: The number of waves in the graph before and after.
         estimate: The impact on the run; None in older journals.
         asked: How often the voters had to vote again.
+        not_undone: For a revert, the actions since the version that it goes back to, as (node, tool, count).
     """
 
     keep: int = 0
@@ -191,6 +193,16 @@ class Effect:
     waves: tuple[int, int] | None = None
     estimate: Estimate | None = None
     asked: int = 0
+    not_undone: tuple[tuple[str, str, int], ...] = ()
+
+    @property
+    def warning(self) -> str:
+        """Names the actions that a revert does not undo; empty if there are none.
+
+        :meta private:
+        """
+        calls = [f"{counted(count, 'call')} of {tool} in {node}" for node, tool, count in self.not_undone]
+        return safe_line(f"does not undo {', '.join(calls)}") if calls else ""
 
     def verbs(self) -> dict[str, str]:
         """Return "start", "restart", "cancel" or "re-run" for each affected node."""
@@ -203,6 +215,8 @@ class Effect:
         parts += [f"{verb} {', '.join(names)}" for verb, names in named if names]
         if not (self.restart or self.cancel or self.rerun):
             parts.append("nothing cancelled")
+        if self.not_undone:
+            parts.append(self.warning)
         return " · ".join(parts)
 
 

@@ -13,7 +13,7 @@ from ...core.runs.run import NodeRecord
 from ...worker.maps.identity import ContentIds
 from ...worker.maps.outcomes import key_text
 from ...worker.results.value_text import value_text
-from .item_cells import whole_text
+from .item_cells import shown_text
 from .item_frames import fields_of, frame_of
 from .item_list import ItemList
 from .item_values import MapValues
@@ -189,9 +189,10 @@ def difference_text(before: Any, after: Any) -> str:
     if old and new:
         same = {name for name in old if name in new and is_same(old[name], new[name])}
         before, after = ({name: value for name, value in side.items() if name not in same} for side in (old, new))
-    texts = [value if isinstance(value, str) else value_text(value, 10 * MAX_VALUE) for value in (before, after)]
+    sides = (before, after)
+    texts = [shown_text(side) if isinstance(side, str) else value_text(side, 10 * MAX_VALUE) for side in sides]
     if texts[0] == texts[1]:  # the difference is in a part that they leave out
-        texts = [whole_text(before), whole_text(after)]
+        texts = [shown_text(before), shown_text(after)]
     start = first_difference(*texts) - CONTEXT
     if start > CONTEXT:
         texts = ["…" + text[start:] for text in texts]

@@ -406,6 +406,8 @@ class ProposalView:
 
     def __repr__(self) -> str:
         why = f": {self.why}" if self.terminal and self.state is not ProposalState.APPLIED and self.why else ""
+        if self.effect is not None and self.effect.not_undone and not why:
+            why = f"; {self.effect.warning}"
         return safe_line(f"<Proposal {self.id} by {self.proposer}: {self.state}, {self.summary}{why}>")
 
 

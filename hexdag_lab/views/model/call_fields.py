@@ -8,7 +8,7 @@ from itertools import islice
 from typing import Any
 
 from ...core.base.safe_text import safe, visible
-from ...core.base.secrets import HIDDEN, is_named_secret, masked_text
+from ...core.base.secrets import masked_text
 from ...runtime.publish.item_cells import leaves
 from .item_fields import field_name, uncut_cell_text
 from .tool_data import ArgumentData, FieldData
@@ -17,7 +17,6 @@ from .wording import clean
 MAX_FIELDS = 30
 MAX_FIELD_NAME = 60
 MAX_FIELD = 1500  #: characters of one field
-MAX_MASKED = 10_000  #: characters that are searched for secrets, far more than a field shows
 
 
 def argument_data(arguments: str, *, before: str = "", editable: Collection[str] = ()) -> list[ArgumentData] | None:
@@ -66,10 +65,7 @@ def field_data(value: Any) -> list[FieldData]:
     """Return the fields of a value with its secrets masked, as they are in the arguments of a call."""
     fields = []
     for path, cell in islice(leaves(value), MAX_FIELDS + 1):
-        text = uncut_cell_text(cell)[:MAX_MASKED]
-        if path and is_named_secret(str(path[-1]), text):
-            text = HIDDEN
-        text = masked_text(text)
+        text = uncut_cell_text(cell, field_name(path))
         if len(text) > MAX_FIELD:
             text = f"{text[:MAX_FIELD]}…"
         name = clean(masked_text(field_name(path)), MAX_FIELD_NAME)

@@ -7,13 +7,14 @@ from typing import Any
 
 from ...core.base.safe_text import safe
 from ...core.base.wording import counted
-from ...runtime.publish.item_cells import ABSENT, CellPath, leaves, whole_text
+from ...runtime.publish.item_cells import ABSENT, CellPath, leaves, shown_text, whole_text
 from ...runtime.publish.item_changes import first_difference, is_same
 from ...runtime.publish.item_frames import fields_of
 from . import wording
 from .item_data import ItemField
 
 MAX_CELL = 160  #: characters of a value in a table
+MAX_MASKED = 5000  #: characters that are searched for secrets, far more than a cell shows
 MAX_FIELDS = 500  #: of an item or a result
 MAX_OPENED = 200_000  #: characters of all fields of an opened value
 CONTEXT = 12  #: characters before the first difference of two texts
@@ -25,17 +26,17 @@ def field_name(path: CellPath) -> str:
     return safe(".".join(names))
 
 
-def cell_text(value: Any) -> str:
-    return wording.clean(uncut_cell_text(value), MAX_CELL)
+def cell_text(value: Any, name: str = "") -> str:
+    return wording.clean(uncut_cell_text(value, name), MAX_CELL)
 
 
-def uncut_cell_text(value: Any) -> str:
+def uncut_cell_text(value: Any, name: str = "") -> str:
     if _is_chat(value):  # they all begin with the same system prompt
         last = value[-1].get("content", value[-1])
         value = f"{counted(len(value), 'message')}, last: {whole_text(last)}"
     elif isinstance(value, float):
         value = float(f"{value:.12g}")  # without the noise of 0.1 + 0.2
-    return whole_text(value)
+    return shown_text(value, name, most=MAX_MASKED)
 
 
 def _has_records(value: Any) -> bool:
@@ -51,15 +52,17 @@ def changed_fields(before: Any, after: Any) -> dict[CellPath, tuple[str, str]]:
     old, new = dict(leaves(before)), dict(leaves(after))
     pairs = {path: (old.get(path, ABSENT), new.get(path, ABSENT)) for path in new | old}
     differing = {path: pair for path, pair in pairs.items() if not is_same(*pair)}
-    return {path: _told_apart(*pair) for path, pair in (differing or {(): (before, after)}).items()}
+    return {path: _told_apart(field_name(path), *pair) for path, pair in (differing or {(): (before, after)}).items()}
 
 
-def _told_apart(before: Any, after: Any) -> tuple[str, str]:
-    old, new = whole_text(before), whole_text(after)
+def _told_apart(name: str, before: Any, after: Any) -> tuple[str, str]:
+    old, new = shown_text(before, name), shown_text(after, name)
     if old.split() != new.split():
         return old, new
     if old != new:  # only blanks differ, which a page does not show
         return repr(old), repr(new)
+    if whole_text(before) != whole_text(after):
+        return old, f"{new} (another secret)"
     kinds = ["missing" if value is ABSENT else type(value).__name__ for value in (before, after)]
     return f"{old} ({kinds[0]})", f"{new} ({kinds[1]})"
 
@@ -79,7 +82,7 @@ def opened_fields(value: Any, changed: dict[CellPath, tuple[str, str]]) -> list[
     fields: list[ItemField] = []
     for path, cell in islice(cells.items(), MAX_FIELDS):
         indent = 2 if _has_records(cell) else None
-        text = _within(whole_text(cell, indent=indent), room)
+        text = _within(shown_text(cell, field_name(path), indent=indent), room)
         before = _within(changed[path][0], room) if path in changed else None
         room = max(MAX_CELL, room - len(text) - len(before or ""))
         fields.append({"name": field_name(path), "text": text, "before": before})

@@ -22,6 +22,7 @@ from ...runtime.publish.item_cells import (
     is_number,
     leaves,
     searched_text,
+    shown_text,
     sorted_by,
     whole_text,
 )
@@ -276,7 +277,7 @@ class ItemTable:
     def _row(self, position: int, figures: ItemFigures, shown: set[str]) -> ItemTableRow:
         cells = dict(self._fields(position, with_old=True)) | _figure_texts(figures)
         cells["change"] = self._change_text(position)
-        texts = {id_: cell_text(cell) for id_, cell in cells.items() if id_ in shown}
+        texts = {id_: cell_text(cell, id_) for id_, cell in cells.items() if id_ in shown}
         before = {}
         for path, pair in self._changes_of(position).items():
             if (id_ := _column_id("result", path)) in shown:
@@ -348,12 +349,19 @@ class ItemTable:
         yield heads
         keys = items.keys
         for position, record, own in zip(positions, records, items.figures(positions), strict=True):
-            cells = [keys[position], items.states[position], *map(record.get, ids), items.errors[position]]
+            fields = [_masked_cell(record.get(id_), id_) for id_ in ids]
+            cells = [keys[position], items.states[position], *fields, items.errors[position]]
             cost = None if isnan(own.cost) else round(own.cost, 10)
             cells += [_tools_text(own.actions), _tools_text(own.tools), own.calls, cost]
             if is_dry_run:
                 cells += [True, ", ".join(own.refused)]
             yield list(map(_csv_cell, cells))
+
+
+def _masked_cell(value: Any, column: str) -> Any:
+    if value is None or is_number(value):
+        return value
+    return shown_text(value, column)
 
 
 def _csv_cell(value: Any) -> Any:

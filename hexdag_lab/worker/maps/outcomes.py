@@ -15,7 +15,7 @@ from ...core.runs.run import Failure
 from ...core.runs.value import Kept
 from ..failures import failure_of
 from ..results import values
-from ..results.value_text import value_text
+from ..results.value_text import unmasked_text, value_text
 
 MAX_LABEL = 120  #: characters that screens show of an item
 MAX_TEXT = 300  #: characters of its result, or of its error in the journal
@@ -136,7 +136,7 @@ def _plain_key(key: Any) -> Any:
 
 def key_text(key: Any) -> str:
     """Return a key as screens show it. They find the calls of an item by this text."""
-    return value_text(_plain_key(key), MAX_LABEL)
+    return unmasked_text(_plain_key(key), MAX_LABEL)
 
 
 def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRow:
