@@ -4,7 +4,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
-from .tool_data import ToolCallRow
+from .tool_data import FieldData, ToolCallRow
 
 
 class ConversationAsked(TypedDict):
@@ -36,6 +36,7 @@ class TurnData(TypedDict):
     Attributes:
         images: `data:` URLs. A page loads no other.
         omitted: The number of characters that its texts lack.
+        changes: For each argument that did not run as proposed, its name, that value and the real one.
         done_at: When an action has run, in unix seconds.
         rewind: Whether the viewer may rewind to it, and whether also with another result.
         vote: A call that waits for a decision. `question` is an open one, as its card has it.
@@ -55,6 +56,8 @@ class TurnData(TypedDict):
     step_id: str
     depth: int
     omitted: int
+    changes: NotRequired[list[tuple[str, str, str]]]
+    injected: NotRequired[list[FieldData]]
     done_at: NotRequired[float]
     rewind: NotRequired[Literal["afresh", "edit"]]
     vote: NotRequired[ToolCallRow]

@@ -30,7 +30,7 @@ from .evidence import evidence_data, fix_data, terms_data
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable
 
 MOST_ROWS = 50  #: nodes in the table of parameters
-MAX_DECIDED_CALLS = 5  #: approved calls of tools among the decided cards, and as many others
+MAX_DECIDED_CALLS = 5  #: approved calls of tools among the decided cards, and as many rejected and other ones
 LONGEST_VALUE = 400  #: characters of a parameter in it
 LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are to stay in sight above it
 
@@ -239,7 +239,8 @@ def added(proposal: Proposal) -> ParameterTable | None:
 
 def decided(state: RunState, most: int) -> list[Proposal]:
     """The latest decided proposals, the last one first."""
-    found = [p for p in state.proposals.values() if p.terminal and p.state is not ProposalState.SUPERSEDED]
+    found = [p for p in state.proposals.values() if p.terminal]
+    found = [p for p in found if p.state is not ProposalState.SUPERSEDED or p.was_done]
     return latest_of(found, most)
 
 
@@ -248,8 +249,9 @@ def latest_of(proposals: Sequence[Proposal], most: int) -> list[Proposal]:
     latest = heapq.nlargest(most, (p for p in proposals if p.call is None), key=_decided_at)
     calls = [p for p in proposals if p.call is not None]
     approved = [p for p in calls if p.state is ProposalState.APPLIED]
-    others = [p for p in calls if p.state is not ProposalState.APPLIED]
-    for group in (approved, others):
+    rejected = [p for p in calls if p.state is ProposalState.REJECTED]
+    others = [p for p in calls if p.state not in (ProposalState.APPLIED, ProposalState.REJECTED)]
+    for group in (approved, rejected, others):
         latest += heapq.nlargest(MAX_DECIDED_CALLS, group, key=_decided_at)
     return sorted(latest, key=_decided_at, reverse=True)
 

@@ -105,7 +105,7 @@ def _doubted_call(step: StepEntry, at: float, *, may_read: bool) -> DoubtedCall:
         "id": step.id,
         "tool": wording.clean(intent.name, MAX_NAME),
         "item": item_name(intent.place.item),
-        "arguments": argument_data(intent.arguments) if may_read else None,
+        "arguments": argument_data(step.arguments) if may_read else None,
         "injected": injected_fields(intent.injected) if may_read else [],
         "at": at,
     }

@@ -169,6 +169,7 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
         "advice": _advice(state, proposal, viewer) if influence == "advice" else "",
         "is_repeat": call.earlier is not None and not proposal.terminal,
         "why_no_edit": why_no_edit,
+        "tells_model": call.tells_model and not call.has_edited,
     }
 
 

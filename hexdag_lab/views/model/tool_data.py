@@ -74,6 +74,7 @@ class ToolCallRow(CallRow):
         advice: Says so if the viewer's vote cannot decide it.
         is_repeat: Whether it takes the vote "it was done".
         why_no_edit: Why the viewer cannot correct it.
+        tells_model: Whether a correction adds a sentence to its result.
     """
 
     why_person: str
@@ -86,6 +87,7 @@ class ToolCallRow(CallRow):
     advice: str
     is_repeat: bool
     why_no_edit: str
+    tells_model: bool
 
 
 class ToolCallsData(TypedDict):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -10,7 +11,7 @@ from ...core.base.errors import HexdagError
 from ...runtime.publish.run_view import RunView
 from ...runtime.publish.shown_items import ShownItems
 from ..model.call_fields import field_data
-from ..model.tool_data import FieldData, ToolCallRow
+from ..model.tool_data import CallRow, FieldData
 
 
 class ItemPreviews:
@@ -19,18 +20,25 @@ class ItemPreviews:
     def __init__(self) -> None:
         self._maps: dict[tuple[str, str], _MapPreviews] = {}
 
-    def add_to(self, cards: Iterable[Mapping[str, Any]], view_of: Callable[[str], RunView]) -> None:
+    def add_to(
+        self,
+        cards: Iterable[Mapping[str, Any]],
+        view_of: Callable[[str], RunView],
+        questions: Iterable[Mapping[str, Any]] = (),
+    ) -> None:
         """Give the rows of waiting calls their `item_fields`. `view_of` takes the id of a run."""
+        waiting: dict[tuple[str, str], list[CallRow]] = defaultdict(list)
+        for card in cards:
+            if "calls" in card and card["decided_at"] is None:
+                waiting[card["run"], card["calls"]["node"]] += card["calls"]["rows"]
+        for question in questions:
+            waiting[question["run"], question["node"]] += question["calls"]
         known = self._maps
         self._maps = {}
-        for card in cards:
-            if "calls" not in card or card["decided_at"] is not None:
-                continue
-            rows = [row for row in card["calls"]["rows"] if row["item"] and row["arguments"] is not None]
+        for (run, node), calls in waiting.items():
+            rows = [row for row in calls if row["item"] and row["arguments"] is not None]
             if not rows:
                 continue
-            run = card["run"]
-            node = card["calls"]["node"]
             previews = self._maps.setdefault((run, node), known.get((run, node)) or _MapPreviews(node))
             with suppress(HexdagError, OSError):  # a call can be decided without its preview
                 previews.add_to(rows, view_of(run))
@@ -41,9 +49,9 @@ class _MapPreviews:
         self._node = node
         self._items: ShownItems | None = None
         self._version = 0
-        self._fields: dict[str, list[FieldData]] = {}  # by proposal
+        self._fields: dict[str, list[FieldData]] = {}  # by the id of a row
 
-    def add_to(self, rows: list[ToolCallRow], view: RunView) -> None:
+    def add_to(self, rows: list[CallRow], view: RunView) -> None:
         if view.state.version != self._version:  # it may hide the items
             self._version = view.state.version
             self._fields = {}
@@ -52,7 +60,7 @@ class _MapPreviews:
         for row in rows:
             row["item_fields"] = self._fields.get(row["id"], [])
 
-    def _read(self, proposals: set[str], view: RunView) -> None:
+    def _read(self, ids: set[str], view: RunView) -> None:
         if self._node not in view.dag:
             return
         if self._items is None:
@@ -60,5 +68,6 @@ class _MapPreviews:
         else:
             self._items.update(view)
         for step in view.state.steps.waiting_in(self._node):
-            if step.request in proposals and (fields := field_data(self._items.item_of(step))):
-                self._fields[step.request] = fields
+            for id_ in ids & {step.request, step.id}:
+                if fields := field_data(self._items.item_of(step)):
+                    self._fields[id_] = fields

@@ -94,8 +94,8 @@ class RequestsPart(_DecidingPart):
         viewer = self._user.viewer
         calls = (p for p in state.open_proposals() if p.call is not None and p.node == self._node)
         cards = [calls_decision(state, group, time.time(), viewer) | {"live": True} for group in grouped(state, calls)]
-        self._item_previews.add_to(cards, lambda _: screen.run.view)
         questions = [question for question in asked(state, viewer) if question["node"] == self._node]
+        self._item_previews.add_to(cards, lambda _: screen.run.view, questions)
         return {**super()._parts(screen), "decisions": cards, "questions": questions}
 
 

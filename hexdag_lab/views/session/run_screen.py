@@ -137,10 +137,13 @@ class RunScreen:
         head["past"] = None if moment.live else state.at
         if not whole:
             return {"run": head}
+        questions = asked(state, self._viewer) if moment.live else []
+        decisions = self._decisions(moment, view)
+        self._item_previews.add_to(decisions, lambda _: view, questions)
         return {
-            "run": head, "questions": asked(state, self._viewer) if moment.live else [],
+            "run": head, "questions": questions,
             "discussion": self._thread.data(state),
-            "decisions": self._decisions(moment, view), "final_results": final_results(view),
+            "decisions": decisions, "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found), **self._calls(moment, view), **self.item_parts(view),
@@ -218,7 +221,6 @@ class RunScreen:
         state = moment.state
         found = decided(state, MOST_DECIDED)
         cards = [self._open_card(state, group, moment.now) for group in grouped(state, state.open_proposals())]
-        self._item_previews.add_to(cards, lambda _: view)
         cards += [self._decided_card(state, proposal, moment.now) for proposal in found]
         self._decided = {proposal.id: self._decided[proposal.id] for proposal in found}
         if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):

@@ -6,7 +6,7 @@ import json
 import shutil
 import textwrap
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from ....core.base.safe_text import safe, safe_line, visible
@@ -41,6 +41,8 @@ class ConversationTurn:
         step: Its index in `Run.steps`, which `from_step=` takes; None if it is no step.
         step_id: The id of that step.
         depth: The number of tool calls inside which it was taken.
+        proposed_arguments: What the caller has asked for, if the tool ran with other `arguments`; else None.
+        injected: The plain data that a framework has handed to the tool.
     """
 
     role: TurnRole
@@ -58,6 +60,8 @@ class ConversationTurn:
     step: int | None = None
     step_id: str = field(default="", repr=False)
     depth: int = 0
+    proposed_arguments: dict[str, Any] | None = None
+    injected: dict[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -118,6 +122,13 @@ def argument_texts(turn: ConversationTurn) -> list[tuple[str, str]]:
     return [(visible(name), visible(json.dumps(value, ensure_ascii=False))) for name, value in arguments]
 
 
+def changed_texts(turn: ConversationTurn) -> list[tuple[str, str, str]]:
+    """Return the name, the proposed value and the real one of each argument that differs."""
+    ran = dict(argument_texts(turn))
+    proposed = argument_texts(replace(turn, arguments=turn.proposed_arguments))
+    return [(name, text, ran.get(name, "")) for name, text in proposed if text != ran.get(name)]
+
+
 def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str]:
     """No text reaches the margin, so none can pass for another turn."""
     indent = "│ " * turn.depth
@@ -145,6 +156,10 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     if turn.role in ("tool", "action"):
         listed = "…" if turn.arguments is None else ", ".join(map("=".join, argument_texts(turn)))
         yield f"{turn.name}({listed})", MAX_LINES
+    for name, proposed, _ in changed_texts(turn):
+        yield f"proposed: {name}={proposed}", MAX_LINES
+    if turn.injected:
+        yield folded(f"also gets: {json.dumps(turn.injected, ensure_ascii=False)}"), 1
     yield turn.text, MAX_LINES
     if turn.result is not None:
         yield f"-> {turn.result}", MAX_RESULT_LINES

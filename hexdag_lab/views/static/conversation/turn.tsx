@@ -4,11 +4,13 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationData, TurnData } from "../messages.d.ts";
 import type { CardActs } from "../pages/actions.d.ts";
+import { Fields } from "../review/call_rows.tsx";
 import { Link, Said } from "../review/controls.tsx";
 import { useAction } from "../review/hooks.ts";
 import { type Asked, Question } from "../review/question.tsx";
 import { WaitingCall } from "../review/tool_calls.tsx";
 import { Markdown } from "../text/markdown.tsx";
+import { WordDiff } from "../text/word_diff.tsx";
 import type { ConversationBench } from "./channel.ts";
 
 export type TurnHost = {
@@ -139,7 +141,7 @@ function Waiting({ turn, host }: Omit<Props, "id">) {
   }
   return (
     <>
-      {turn.role !== "question" && <Signature turn={turn} />}
+      {turn.role !== "question" && !(question as Asked | undefined)?.calls.length && <Signature turn={turn} />}
       {question ? <Question asked={question as Asked} acts={host.acts} /> : <p class="warn">This is the call.</p>}
     </>
   );
@@ -158,6 +160,12 @@ function Content({ id, turn, host }: Props) {
         </Fold>
       )}
       {(turn.role === "tool" || turn.role === "action") && <Signature turn={turn} isWhole={isWhole} />}
+      {turn.changes?.map(([name, proposed, ran]) => (
+        <p key={name}>
+          <span class="dim">{name}, as proposed and as it ran:</span> <WordDiff before={proposed} after={ran} />
+        </p>
+      ))}
+      <Fields label="The tool also gets" fields={turn.injected ?? []} />
       {turn.text && <Long text={turn.text} most={most} isWhole={isWhole} draw={asMessage} />}
       {turn.images.map((image, k) => (
         <img key={k} src={image} alt="Sent to the model" />

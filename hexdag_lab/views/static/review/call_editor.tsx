@@ -54,6 +54,7 @@ export function CallEditor({ row, acts, close }: { row: ToolCallRow; acts: Acts;
           />
         </div>
       ))}
+      {row.tells_model && <p class="dim">The result of the tool tells the model what you have changed.</p>}
       <footer>
         {row.why_no_edit ? <Barred why={row.why_no_edit} /> : <Said text={said} failed={failed} />}
         <input
@@ -100,6 +101,12 @@ function Field({ of: { name, text, draft }, typed, type }: FieldProps) {
         value={value}
         onInput={(event) => type(event.currentTarget.value)}
       />
+      {/* A field does not show invisible characters. */}
+      {draft && text !== draft && (
+        <p class="dim">
+          As proposed: <bdi dir="ltr">{text}</bdi>
+        </p>
+      )}
       {value !== draft && <WordDiff before={draft} after={value} />}
     </div>
   );

@@ -72,7 +72,8 @@ export function CallTable({ rows, isSingle, children }: TableProps) {
 type RowProps = {
   row: CallRow;
   columns: string[];
-  unfolded: RowSet;
+  /** Without it, long arguments are whole from the start. */
+  unfolded?: RowSet;
   name?: string;
   ticked?: RowSet | undefined;
   /** Gets the row once it has been on screen to its end. */
@@ -87,7 +88,7 @@ export function Row({ row, columns, unfolded, name = nameOf(row), ticked, seen, 
   const hasSeenStart = useSeen(start);
   const hasSeenEnd = useSeen(end);
   useEffect(() => void (hasSeenStart && hasSeenEnd && seen?.set([row], true)), [hasSeenStart, hasSeenEnd]);
-  const unfold = unfolded.has(row) ? undefined : () => unfolded.set([row], true);
+  const unfold = !unfolded || unfolded.has(row) ? undefined : () => unfolded.set([row], true);
   const isRepeated = (field: FieldData) =>
     field.text === row.item || row.arguments?.some((one) => one.name === field.name && one.text === field.text);
   return (
@@ -159,7 +160,7 @@ function Argument({ of, unfold }: { of: ArgumentData | undefined; unfold: (() =>
   );
 }
 
-function Fields({ label, fields }: { label: string; fields: FieldData[] }) {
+export function Fields({ label, fields }: { label: string; fields: FieldData[] }) {
   const [isOpen, setOpen] = useState(false);
   if (!fields.length) return null;
   const { count, characters } = MAX_FOLDED_FIELDS;

@@ -2,8 +2,9 @@
 
 import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
+import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { onFirstClick } from "./call_buttons.tsx";
-import { type CallRow, CallTable, FIRST_ROWS, nameOf, Row, useRowSet } from "./call_rows.tsx";
+import { type CallRow, CallTable, FIRST_ROWS, nameOf, Row } from "./call_rows.tsx";
 import { Barred, Link, Said } from "./controls.tsx";
 import { Notes } from "./facts.tsx";
 import { useDecision } from "./notices.tsx";
@@ -29,39 +30,42 @@ const callsIn = (all: Doubt[]) => all.reduce((sum, { calls, more }) => sum + cal
 export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts }) {
   const [showsAll, setShowsAll] = useState(false);
   const [opened, open] = useState("");
-  const unfolded = useRowSet();
+  const frame = useButtonsInSight();
   const [first] = all;
   const calls = all.flatMap((asked) => asked.calls.map((call) => ({ ...call, asked })));
   const rows = showsAll ? calls : calls.slice(0, FIRST_ROWS);
   const total = callsIn(all);
   const tools = [...new Set(calls.map(({ tool }) => tool))];
   const heading = total > 1 ? `Were ${total} calls of ${tools.join(", ")} done?` : `Was ${tools[0]} done?`;
-  const hasOneReason = all.every(({ doubt }) => doubt === first.doubt);
   const draw = (row: (typeof rows)[number], columns: string[]) => (
     <Row
       key={row.id}
       row={row}
       name={row.item ? nameOf(row) : row.tool}
       columns={columns}
-      unfolded={unfolded}
       links={
         all.length > 1 &&
         !first.barred && <Link act={() => open(opened === row.id ? "" : row.id)}>Answer this one</Link>
       }
     >
-      {!hasOneReason && <p class="warn">{row.asked.doubt}</p>}
       {opened === row.id && all.length > 1 && <Answers all={[row.asked]} acts={acts} />}
     </Row>
   );
   return (
-    <article class="hx-part card question tool-calls" data-question={first.id} tabIndex={-1} aria-label={heading}>
+    <article
+      ref={frame}
+      class="hx-part card question tool-calls"
+      data-question={first.id}
+      tabIndex={-1}
+      aria-label={heading}
+    >
       <h3>
         {heading}{" "}
         <small class="dim">
           {first.node} in {first.run}
         </small>
       </h3>
-      {hasOneReason && <p class="warn">{first.doubt}</p>}
+      <p class="warn">{first.doubt}</p>
       {first.covers_all && <p class="dim">Your answer also covers later calls of {first.node} with this cause.</p>}
       <Notes texts={first.notes} tone="warn" />
       {[...new Set(rows.map(({ tool }) => tool))].map((tool) => {

@@ -6,6 +6,7 @@ import type { ArgumentData, CallVote, CardData, ToolCallRow, ToolCallsData } fro
 import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
+import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { CallButtons, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
 import { CallTable, FIRST_ROWS, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
@@ -74,6 +75,7 @@ function totalOf(rows: ToolCallRow[]): string {
 
 export function ToolCalls({ card, calls, acts }: Props) {
   const [showsAll, setShowsAll] = useState(false);
+  const frame = useButtonsInSight();
   const [filter, setFilter] = useState("");
   const ticked = useRowSet();
   const marks = { unfolded: useRowSet(), edited: useRowSet(), seen: useRowSet() };
@@ -86,7 +88,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const isOpen = !isDecided(card);
   const allowed = calls.rows.filter((row) => card.live && isOpen && !row.barred);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
-  const offered = rows.filter((row) => allowed.includes(row) && !marks.edited.has(row));
+  const offered = rows.some(marks.edited.has) ? [] : rows.filter((row) => allowed.includes(row));
   const chosen = ticks ? offered.filter(ticks.has) : offered;
   const inSight = offered.filter((row) => marks.seen.has(row) && !row.has_voted);
   const all = `all ${inSight.length} ${rows.some((row) => row.has_voted) ? "without your vote" : "shown"}`;
@@ -101,7 +103,13 @@ export function ToolCalls({ card, calls, acts }: Props) {
     !calls.more && totalOf(found),
   ];
   return (
-    <article class="hx-part card middle tool-calls" data-proposal={card.id} tabIndex={-1} aria-label={heading}>
+    <article
+      ref={frame}
+      class="hx-part card middle tool-calls"
+      data-proposal={card.id}
+      tabIndex={-1}
+      aria-label={heading}
+    >
       <header>
         <h3>
           {heading} <small class="dim">{facts.filter(Boolean).join(" · ")}</small>
@@ -149,10 +157,13 @@ export function ToolCalls({ card, calls, acts }: Props) {
   );
 }
 
-function gistOf(all: ArgumentData[]): string {
+function gistOf(all: ArgumentData[], isApproved: boolean): string {
   const cut = (text: string) => (text.length > MAX_GIST.characters ? `${text.slice(0, MAX_GIST.characters)}…` : text);
-  const was = (before?: string) => (before === undefined ? "" : `${cut(before)} → `);
-  const shown = all.slice(0, MAX_GIST.arguments).map(({ name, text, before }) => `${name}: ${was(before)}${cut(text)}`);
+  const valueOf = ({ text, before }: ArgumentData) => {
+    if (before === undefined || !isApproved) return cut(text);
+    return cut(text) === text ? `${cut(before)} → ${text}` : `${cut(text)} (edited)`;
+  };
+  const shown = all.slice(0, MAX_GIST.arguments).map((one) => `${one.name}: ${valueOf(one)}`);
   return shown.join(" · ") + (shown.length < all.length ? " · …" : "");
 }
 
@@ -170,7 +181,7 @@ export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "stat
       <summary>
         <b class={OUTCOME_TONES[card.state] ?? "dim"}>{row?.status}</b> · {calls.tool} in {calls.node}
         {row?.item && `, item ${row.item}`}
-        {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [])}</span>}
+        {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [], card.state === "APPLIED")}</span>}
       </summary>
       {isOpened && <Rows rows={calls.rows} unfolded={unfolded} />}
     </details>
@@ -261,7 +272,7 @@ function VotedRow({
     </>
   );
   return (
-    <Row row={row} {...props} ticked={row.barred || isEdited ? undefined : ticked} links={links}>
+    <Row row={row} {...props} ticked={row.barred ? undefined : ticked} links={links}>
       <div class="opinions">
         {row.advice && !saidAbove.advice && <Badge tone="warn">advice only</Badge>}
         {row.votes.map((vote) => (
