@@ -1,4 +1,4 @@
-"""An MCP server over stdio whose one tool acts."""
+"""An MCP server over stdio with a lookup and an action."""
 
 from pathlib import Path
 
@@ -13,6 +13,12 @@ def refund(order: str, amount: int) -> str:
     with Path(order).open("a") as file:
         file.write(f"{amount}\n")
     return "receipt"
+
+
+@server.tool()
+def find_order(order: str) -> str:
+    """Look an order up."""
+    return "delivered"
 
 
 server.run()
