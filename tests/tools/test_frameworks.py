@@ -13,6 +13,7 @@ import pytest
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
 from tests.tools import recipes
 from tests.tools.desk import ME, lines, result, start, suspended, until
+from tests.tools.test_planned_actions import draft
 
 # The recipes leave their clients open, as the manuals do.
 pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
@@ -35,19 +36,13 @@ NO_TELEMETRY = "CREWAI_DISABLE_TELEMETRY HF_HUB_DISABLE_TELEMETRY OPENAI_AGENTS_
 TICKETS = {"ticket-A": (10, 60, 900), "ticket-B": (20, 70, 800)}
 CORRECTED = re.compile(r"amount(=|': )65")
 
-
-def test_every_recipe_of_the_manual_is_tested():
-    assert {*recipes.RECIPES, "a concurrent loop"} == {name for name, _, _ in FRAMEWORKS}
-    assert recipes.PAGE.count("shown: a recipe") == len(recipes.RECIPES)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
+each_recipe = pytest.mark.parametrize(
     ("name", "module", "kind"), [(name, module, kind) for name, module, kinds in FRAMEWORKS for kind in kinds.split()]
 )
-def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_no_and_a_correction(
-    restartable, book, tmp_path, monkeypatch, name, module, kind
-):
+
+
+@pytest.fixture
+def pasted(tmp_path, monkeypatch, name, module, kind):
     if find_spec(module) is None:
         pytest.skip(f"{module} is not in this environment; see make test-frameworks")
     for variable in NO_TELEMETRY.split():
@@ -58,7 +53,19 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
     shutil.copy(Path(__file__).with_name("mcp_shop.py"), "shop.py")
     pasted = tmp_path / "pasted.py"
     pasted.write_text(recipes.program(name, kind), "utf-8")
+    return pasted
 
+
+def test_every_recipe_of_the_manual_is_tested():
+    assert {*recipes.RECIPES, "a concurrent loop"} == {name for name, _, _ in FRAMEWORKS}
+    assert recipes.PAGE.count("shown: a recipe") == len(recipes.RECIPES)
+
+
+@pytest.mark.slow
+@each_recipe
+def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_no_and_a_correction(
+    restartable, book, pasted, monkeypatch, name
+):
     def script(prompt):
         if "receipt" not in prompt:
             amounts = next(amounts for ticket, amounts in TICKETS.items() if ticket in prompt)
@@ -91,3 +98,25 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
         assert sorted(lines(book)) == ["10", "20", "60", "65"]
         assert [answer.partition(",")[0] for answer in result(run, "solve")] == ["heard", "heard of both"]
         assert (len(model.asked), len(run.proposals)) == (4, 4)
+
+
+@pytest.mark.slow
+@each_recipe
+def test_a_dry_run_lists_each_action_and_runs_only_lookups(lab, book, pasted, monkeypatch, name):
+    has_lookup = name.startswith("MCP")
+
+    def script(prompt):
+        if has_lookup and "delivered" not in prompt:
+            return ToolCall("find_order", {"order": book})
+        if "Done." not in prompt:
+            return [ToolCall("refund", {"order": book, "amount": amount}) for amount in (10, 900)]
+        return ToolCall("final_answer", {"answer": "heard"}) if name == "smolagents" else "heard"
+
+    with ScriptedEndpoint(script) as model:
+        monkeypatch.setenv("OPENAI_BASE_URL", model.url)
+        monkeypatch.setenv("OPENAI_API_KEY", "none")
+        run = runpy.run_path(str(pasted), {"start": partial(draft, lab, tickets=["ticket-A"])}, "__main__")["run"]
+        assert result(run, "solve") == ["heard"]
+    planned = sorted((step.name, step.arguments["amount"], step.needs_vote) for step in run.planned_actions)
+    assert planned == [("refund", 10, False), ("refund", 900, True)]
+    assert (lines(book), len(run.proposals)) == ([], 0)
