@@ -143,3 +143,13 @@ def test_a_row_that_changes_the_type_of_a_column_is_the_only_new_one(lab, book, 
     result(run)
     assert not change(run, "work", suffix="!")
     assert len(lines(book)) == 3
+
+
+def test_records_whose_numbers_have_become_floats_can_be_the_same_cases(lab, book):
+    @hx.node(each="rows")
+    def work(row, book):
+        return pay(book, row["amount"])
+
+    result(run := start(lab, work, book=book, rows=[{"amount": 1}]))
+    change(run, "work", rows=[{"amount": 1.0}, {"amount": 3.5}])[0].answer(ME, "same cases")
+    assert (run.wait_for_inbox(PATIENCE), lines(book)) == ([], ["1", "3.5"])

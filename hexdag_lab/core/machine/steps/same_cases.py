@@ -15,6 +15,7 @@ from .announced import AGAIN, AnnouncedStep
 from .moved_actions import are_both_keyed, root_in
 from .passes import ScopePass, short_digest
 from .record import CaseMatch, StepEntry
+from .whole_numbers import differ_only_in_types
 
 STILL_RUNNING = StepOutcome("unknown", error="it was still running in its former place")
 
@@ -40,7 +41,7 @@ def _is_equal(entry: StepEntry, announced: AnnouncedStep) -> bool:
     old, new = entry.intent, announced.intent
     if old.subject and new.subject and old.subject != new.subject and not are_both_keyed(old, new):
         return False
-    return old.key == new.key or old.digest == new.digest
+    return old.key == new.key or old.digest == new.digest or differ_only_in_types(old, new)
 
 
 def _candidates(announced: AnnouncedStep, match: CaseMatch, *labels: str) -> Iterator[StepEntry]:

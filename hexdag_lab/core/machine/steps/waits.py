@@ -64,8 +64,6 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
 
 def _follow_cases(step: Step) -> None:
     """Carry out the rest of the answer "same cases"."""
-    if not step.state.steps.nodes:
-        return
     for event in list(step.events):
         if isinstance(event, ev.NodeSucceeded) and step.state.steps.of_node(event.node).match is not None:
             step.emit(ev.MatchClosed, node=event.node, version=step.state.version)
