@@ -17,6 +17,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
+from ..steps.stuck_retries import replays_before_answer, should_ask_again
 from .readiness import counted_below, lacks
 
 FAULTS = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED})  #: states that block the downstreams
@@ -54,6 +55,11 @@ def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
             why=f"attempt {rec.failures + 1} of {spec.retries + 1} failed: {m.failure}",
             due=step.at + wait if wait > 0 else None,
         )  # fmt: skip
+        return
+    is_stuck = not final and replays_before_answer(step.state, m.node)
+    if is_stuck and should_ask_again(step.state, m.node, m.failure):
+        why = f"{m.failure}; a retry would replay the model's answer, so the model and then the person are asked again"
+        step.emit(ev.NodeRetrying, node=m.node, version=step.state.version, why=why, failure=m.failure, asks_again=True)
         return
     _give_up(step, m.node, replace(m.failure, final=final and spec.retries > 0), m.seconds)
 

@@ -1,4 +1,4 @@
-"""Warns who changes a parameter to get a new sample, as in `set_params(round=2)`, and gets the recorded answers."""
+"""Warns who expects a new sample, from `set_params(round=2)` or from `retries=`, and gets the recorded answers."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from ...dag.node import DIGEST
 from ...runs.surroundings import RunNotice
 from .. import events as ev
 from ..state import RunState
+from ..steps.stuck_retries import replays_before_answer
 
 #: Parameters that number samples. A node may return them beside its answer, so its result differs all the same.
 _COUNTERS = frozenset({"attempt", "draw", "iteration", "nonce", "repeat", "round", "sample", "seed", "trial"})
@@ -16,10 +17,12 @@ _COUNTERS = frozenset({"attempt", "draw", "iteration", "nonce", "repeat", "round
 
 def sample_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunNotice]:
     """Yield a notice for each node that has just finished without the new sample that it seems to have run for."""
-    if not state.ledger.totals.calls or len(state.versions) < 2:
+    if not state.ledger.totals.calls:
         return
     for event in events:
-        if not isinstance(event, ev.NodeSucceeded) or event.node not in state.nodes:
+        if isinstance(event, ev.NodeRetrying | ev.NodeFailed):
+            yield from _retry_notices(state, event)
+        if not isinstance(event, ev.NodeSucceeded) or event.node not in state.nodes or len(state.versions) < 2:
             continue
         name = event.node
         params = _params_for_a_sample(state, name)
@@ -30,6 +33,19 @@ def sample_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
                 "models=hx.Models(replay=False)"
             )
             yield RunNotice(f"{state.run} {name} was replayed", text)
+
+
+def _retry_notices(state: RunState, event: ev.NodeRetrying | ev.NodeFailed) -> Iterator[RunNotice]:
+    name = event.node
+    if name not in state.nodes or event.failure is None or event.failure.final or not state.dag.nodes[name].retries:
+        return
+    text = f"the retries of node {name!r} replayed what its model had said before an answered question"
+    if isinstance(event, ev.NodeRetrying) and event.asks_again:
+        text += ", and failed again. The model now answers anew, so the question needs a new answer too"
+    elif (isinstance(event, ev.NodeRetrying) and not event.rescue) or not replays_before_answer(state, name):
+        return
+    fix = "Check the model's answer above the question, so that a retry draws a new one before anybody is asked"
+    yield RunNotice(f"{state.run} retries of {name} were replayed", f"{text}. {fix}")
 
 
 def _params_for_a_sample(state: RunState, name: str) -> list[str]:

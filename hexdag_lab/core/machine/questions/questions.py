@@ -49,6 +49,9 @@ def open_question(step: Step, node: str, id_: str, asks: Ask) -> None:
 def _ids_in_use(current: ScopePass) -> list[str]:
     """A question whose answer the rules have dropped is asked again under its id."""
     entries = (current.state.steps.entries[id_] for id_ in current.scope.requests.values())
+    if current.state.nodes[current.node].failures > current.state.dag.nodes[current.node].retries:
+        # Nobody has asked for this retry, so a repeated answer to the old draft must not pass for a new one.
+        return [entry.request for entry in entries]
     return [entry.request for entry in entries if entry.state == "dropped" or current.counts(entry)]
 
 

@@ -54,6 +54,8 @@ def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunSt
 
 
 def _node_retrying(before: RunState, state: RunState, e: ev.NodeRetrying) -> RunState:
+    if e.asks_again:
+        state = _count(state, [e.node], "retries")
     return state if e.failure is None else _count_failure(state, e.node)
 
 
