@@ -14,7 +14,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
-from .failures import TOO_MANY_REQUESTS
+from .failures import BUSY
 from .pacing.pacer import PaceableTicket, PacedCall
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
 from .request import ModelRequest
@@ -228,13 +228,13 @@ def _send_paced(
             break
         paced.note_sent()
         response = send(content)
-        if response.status != TOO_MANY_REQUESTS:
+        if response.status not in BUSY:
             return response
         body = b""
         with closing(response), suppress(Exception):  # its status says enough
             body = b"".join(response.chunks)
         refused = response._replace(chunks=iter([body]), close=lambda: None)
-        held = paced.wait_to_resend(response.headers, body)
+        held = paced.wait_to_resend(response.status, response.headers, body)
     return refused
 
 
@@ -367,7 +367,7 @@ async def _send_paced_async(
             break
         paced.note_sent()
         response = await send(content)
-        if response.status != TOO_MANY_REQUESTS:
+        if response.status not in BUSY:
             return response
         body = b""
         try:
@@ -376,7 +376,7 @@ async def _send_paced_async(
         finally:
             await response.close()
         refused = response._replace(chunks=_one_chunk(body), close=_stay_closed)
-        held = paced.wait_to_resend(response.headers, body)
+        held = paced.wait_to_resend(response.status, response.headers, body)
     return refused
 
 

@@ -8,6 +8,7 @@ from .recorder import CallEnd
 from .response import ResponseReader
 
 FORBIDDEN, TOO_MANY_REQUESTS, SERVER_ERROR = 403, 429, 500
+BUSY = frozenset({TOO_MANY_REQUESTS, 529})  #: the provider has not begun the call; 529 is "overloaded"
 _OF_ACCESS = frozenset({401, 402, 403, 404})  #: the key, the credit, a permission, and the model or its address
 #: The key, the credit, a timeout, a conflict, a failed upstream, too early, the rate, Groq's capacity, and cancelled.
 _OF_PROVIDER = frozenset({401, 402, 408, 409, 424, 425, 429, 498, 499})
@@ -22,6 +23,9 @@ _ABOUT_MODEL = re.compile(
     r"model_not_found|model_decommissioned|invalid[ _]model|not a valid model|model not exist", re.IGNORECASE
 )
 _LASTING_QUOTA = re.compile(r"per[ _-]?(day|month)|(daily|monthly) (\w+ )?(quota|limit)|\blimit: 0\b", re.IGNORECASE)
+#: Alibaba's limit on tokens a minute has the code and the words of an empty account. So has the end of its free tier.
+ALIBABA_TOKENS = re.compile(r"#token-limit|allocated quota exceeded", re.IGNORECASE)
+_ALIBABA_PLAN = re.compile(r"(free|hour|week|month) allocated quota", re.IGNORECASE)
 _ABOUT_REQUEST = re.compile(
     r"invalid[ _](request_error|prompt|argument|image)|context[ _](length|size|window)", re.IGNORECASE
 )
@@ -77,6 +81,8 @@ def is_denied(response: ResponseReader | None) -> bool:
     if status == TOO_MANY_REQUESTS:
         if _LASTING_QUOTA.search(response.content.decode(errors="replace")):  # Gemini names it only in the details
             return True
+        if ALIBABA_TOKENS.search(said):
+            return bool(_ALIBABA_PLAN.search(said))
         # Gemini has OpenAI's words for an empty account, but means any limit.
         return "RESOURCE_EXHAUSTED" not in said and bool(_ABOUT_ACCOUNT.search(said))
     if status >= SERVER_ERROR or _ABOUT_CONTENT.search(said):

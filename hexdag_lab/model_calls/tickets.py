@@ -69,6 +69,10 @@ class Activity:
         is_in_action: Whether it is inside an action, which a stop lets finish.
         why_ended: Of a root: why it may take no further step.
         is_denied: Of a root: whether the provider has refused the key, the model or the account of its last call.
+        questions: Those for which it has waited in place.
+        was_paced: Of a root: whether a call has waited because of a rate limit.
+        has_left_pace: Of a root: whether the caller of such a call has gone meanwhile.
+        skips_pace: Of a root: whether its calls go at once, and their refusals go to the caller.
     """
 
     def __init__(self, place: StepPlace | None, outer: Activity | None = None, *, is_action: bool = False) -> None:
@@ -79,6 +83,9 @@ class Activity:
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
         self.is_denied = False
+        self.began = time.monotonic()
+        self.questions: list[StepTicket] = []
+        self.was_paced = self.has_left_pace = self.skips_pace = False
         self.saved_keys: frozenset[str] = frozenset()  #: those before the checkpoint from which it continues
         self._counts: dict[str, set[int]] = defaultdict(set)
         self._with_gaps: set[str] = set()  # the digests of which a count was freed
@@ -125,9 +132,14 @@ class Activity:
         if self.listener is not None:
             self.listener.note_wait(kind)
 
+    @property
+    def is_paced(self) -> bool:
+        return self._paced > 0
+
     def count_paced(self, change: int) -> None:
         """One of its calls begins or ends to wait because of a rate limit."""
         self._paced += change
+        self.was_paced = True
         self._set_clock()
 
     def _set_clock(self) -> None:

@@ -151,6 +151,8 @@ class AttemptWaits:
         announced, self._announced = self._announced, []
         for ticket, grant in zip(announced, grants, strict=True):
             if grant.kind == "park":
+                if ticket.intent.kind == "question" and not ticket.has_request:
+                    ticket.activity.questions.append(ticket)
                 ticket.has_request = True
                 ticket.decision.delay()
                 self.park(ticket, "people")

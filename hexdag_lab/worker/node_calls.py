@@ -22,6 +22,7 @@ from .process.jobs import follow_jobs
 from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
 from .services import Services
+from .steps.own_timeouts import outlasting_timeouts
 from .steps.scope import AttemptSteps, StepScope
 from .steps.waiting import wait_in_place
 
@@ -142,7 +143,7 @@ def recording_steps(scope: StepScope, world: Services) -> Iterator[None]:
     if world.withdrawal is not None:
         world.withdrawal.on_request = attempt.note_withdrawn
     try:
-        with scope.entered():
+        with scope.entered(), outlasting_timeouts(scope):
             yield
     finally:
         attempt.read_input_ids, attempt.is_own_code = None, bool  # they would keep the inputs in memory

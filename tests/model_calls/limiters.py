@@ -124,6 +124,7 @@ class SimulatedMap:
         self.limiter, self.todo, self.hint, self.latency = limiter, deque(sizes), HINTS[hint], latency
         self.has_tokens = max(sizes) > 1
         self.queues = [SendQueue(("host", "model")) for _ in range(workers)]
+        self.numbers = {queue: itertools.count() for queue in self.queues}
         self.events, self.order, self.random = [], itertools.count(), random.Random(seed)
         self.now, self.answered_at, self.pace = 0.0, -math.inf, None
         self.refusals = self.failed = 0
@@ -136,12 +137,13 @@ class SimulatedMap:
     def start_item(self, queue):
         if self.todo:
             call = QueuedCall(self.todo.popleft())
-            if self.pace is None or self.pace.has_given_up:
+            if self.pace is None or not self.pace.holds_new_calls:
                 self.send(queue, call)
             else:
                 queue.calls.append(call)
 
     def send(self, queue, call):
+        call.number = next(self.numbers[queue])
         self.after(self.random.uniform(self.lag / 4, self.lag), self.arrive, queue, call)
 
     def arrive(self, queue, call):

@@ -69,6 +69,26 @@ def test_refusals_by_chance_do_not_bring_a_map_to_a_crawl(share):
     assert outcome.seconds < 40
 
 
+@pytest.mark.parametrize("hint", HINTS)
+@pytest.mark.parametrize(("count", "at_once"), [(60, 1), (200, 4), (600, 16), (1000, 100)])
+def test_refusing_a_tenth_at_random_slows_a_map_at_most_twofold(count, at_once, hint):
+    def run(share, seed=0):
+        return SimulatedMap(Flaky(share, seed), [1] * count, hint=hint, at_once=at_once, latency=0.5).run()
+
+    outcomes = [run(0.1, seed) for seed in range(5)]
+    assert not any(outcome.failed for outcome in outcomes)
+    assert max(outcome.seconds for outcome in outcomes) <= 2 * run(0).seconds
+
+
+@pytest.mark.parametrize("hint", HINTS)
+@pytest.mark.parametrize(("limit", "seconds", "at_once"), [(20, 1, 5), (2, 1, 1), (100, 60, 4)])
+def test_a_limit_that_is_barely_passed_is_not_taken_for_chance(limit, seconds, at_once, hint):
+    outcome = SimulatedMap(SlidingWindow(limit, seconds), CALLS, hint=hint, at_once=at_once).run()
+    assert outcome.failed == 0
+    assert outcome.refusals < 200
+    assert outcome.seconds <= 1.3 * least_seconds(SlidingWindow(limit, seconds), CALLS, at_once)
+
+
 def test_calls_that_are_always_refused_fail_alone_and_soon():
     outcome = SimulatedMap(Picky(), [0, 1, 0, *CALLS[:37]], at_once=4).run()
     assert (outcome.failed, outcome.refusals) == (2, 12)
@@ -78,6 +98,11 @@ def test_calls_that_are_always_refused_fail_alone_and_soon():
 def read(headers, error="slow down"):
     response = read_response(format_of("/chat/completions"), 429, "", json.dumps({"error": error}).encode())
     return read_refusal(response, headers, 100, NOW)
+
+
+def alibaba(message):
+    link = "https://help.aliyun.com/zh/model-studio/error-code#token-limit"
+    return {"code": "insufficient_quota", "message": f"{message} For details, see: {link}"}
 
 
 def limit_headers(pattern, limit, remaining, reset):
@@ -127,6 +152,9 @@ def test_what_headers_say(headers, expected):
         ("on tokens per min (TPM): Limit 30000, Requested 30601.", None),
         ("on requests per day (RPD): Please try again in 8s.", None),
         ({"code": "insufficient_quota"}, None),
+        (alibaba("You exceeded your current quota, please check your plan."), RateRefusal(is_for_tokens=True)),
+        (alibaba("Allocated quota exceeded, please increase your quota limit."), RateRefusal(is_for_tokens=True)),
+        (alibaba("Free allocated quota exceeded."), None),
     ],
 )
 def test_what_a_body_says(error, expected):

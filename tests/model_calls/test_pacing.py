@@ -1,5 +1,6 @@
 """A map keeps to a provider's limit. `test_pace_rule` has the rule itself."""
 
+import asyncio
 import json
 import threading
 import time
@@ -48,6 +49,90 @@ def test_a_refused_call_is_sent_again_and_counts_once(lab, model, function):
     assert (len(model.asked), totals.calls, totals.cost, run.state.ledger.held) == (8, 6, 6 * PRICE, 0)
     assert run.state.nodes["answers"].items.started == 6
     assert run.why("answers") is None
+
+
+@pytest.mark.parametrize("function", [blocking, awaiting])
+@pytest.mark.parametrize(
+    "refusal",
+    [
+        Misbehaviour(529, b'{"error": {"type": "overloaded_error"}}', retry_after=0.01),
+        busy(message="You exceeded your current quota, see error-code#token-limit"),
+    ],
+)
+def test_an_overload_and_alibabas_limit_on_tokens_are_outlasted(inline_lab, model, function, refusal):
+    model.script = in_turn(refusal, refusal, None)
+    assert start(inline_lab, model, "a", function).wait(60)["answers"] == ["2"]
+
+
+def test_one_refusal_among_answers_paces_no_other_call(inline_lab, model):
+    model.script = in_turn(None, busy(), None)
+    run = start(inline_lab, model, range(6))
+    run.wait(60)
+    assert not any(event.kind == "NodePaced" for event in run.events())
+
+
+def impatient(gate, *, in_thread=False, catches=RuntimeError):
+    """Return an item with a fallback. Its own time runs out once, when the gate opens."""
+
+    async def expire(limit):
+        while not gate.exists():  # noqa: ASYNC110 - the test may be in another process
+            await asyncio.sleep(0.01)
+        gate.unlink()
+        limit.reschedule(0)
+
+    async def label(text, url: str):
+        first = await ask_async(url, "first")
+        try:
+            async with asyncio.timeout(None) as limit:
+                clock = asyncio.create_task(expire(limit))
+                return await (asyncio.to_thread(ask, url, text) if in_thread else ask_async(url, text))
+        except catches:
+            return f"fallback after {first}"
+        finally:
+            clock.cancel()
+
+    return label
+
+
+def time_out(lab, model, gate, function, **options):
+    model.script = in_turn(None, busy(100))
+    run = start(lab, model, "a", function, budget=1, **options)
+    until_paced(run)
+    gate.touch()
+    return run
+
+
+@pytest.mark.parametrize("in_thread", [False, True])
+def test_an_item_that_fails_of_its_own_timeout_runs_again_and_gets_the_429(lab, model, tmp_path, in_thread):
+    gate = tmp_path / "gate"
+    run = time_out(lab, model, gate, impatient(gate, in_thread=in_thread))
+    assert run.wait(60)["answers"] == ["fallback after 0"]
+    assert model.prompts == ["first", "a", "a"]
+    until(lambda: run.state.ledger.held == 0)
+    assert run.spent == PRICE
+
+
+def test_the_429_does_not_cost_an_item_its_retries_on_a_timeout(inline_lab, model, tmp_path, monkeypatch):
+    gate = tmp_path / "gate"
+    run = time_out(inline_lab, model, gate, impatient(gate, catches=()), retries=1, backoff=0, retry_on=TimeoutError)
+    until(lambda: any(call.fault for call in run.calls))
+    model.script = lambda prompt: "yes"
+    monkeypatch.setattr(rule, "FORGET_AFTER", -100)
+    assert run.wait(60)["answers"] == ["yes"]
+
+
+def test_an_item_that_catches_its_timeout_is_warned(inline_lab, model, tmp_path):
+    gate = tmp_path / "gate"
+    with pytest.warns(UserWarning, match="'answers' gave up on a call"):
+        time_out(inline_lab, model, gate, impatient(gate, catches=TimeoutError)).wait(60)
+    assert model.prompts == ["first", "a"]
+
+
+def test_an_item_with_effects_is_warned_and_does_not_run_again(inline_lab, model, tmp_path):
+    gate = tmp_path / "gate"
+    with pytest.warns(UserWarning, match="'answers' gave up on a call"), pytest.raises(hx.RunFailed, match="Timeout"):
+        time_out(inline_lab, model, gate, impatient(gate), effects=True).wait(60)
+    assert model.prompts == ["first", "a"]
 
 
 def test_after_five_resends_the_item_gets_the_providers_error(inline_lab, model):

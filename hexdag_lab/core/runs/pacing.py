@@ -14,7 +14,7 @@ PaceTarget = tuple[str, str]
 
 @record
 class RateRefusal:
-    """A 429 that waiting can cure.
+    """A 429 or 529 that waiting can cure.
 
     Attributes:
         wait: The seconds that the provider asks for, if it does.
@@ -22,6 +22,7 @@ class RateRefusal:
         slot: The number of the slot in which the call was sent.
         seconds: How long the refusal took to come.
         is_singled_out: Whether this call was refused before, and again while others got through.
+        is_scattered: Whether chance explains it: it names no limit, and most calls around it got through.
     """
 
     wait: float | None = None
@@ -30,6 +31,7 @@ class RateRefusal:
     slot: int = NO_SLOT
     seconds: float = 0.0
     is_singled_out: bool = False
+    is_scattered: bool = False
 
 
 @record
@@ -61,7 +63,8 @@ class SendSlots:
 
     Attributes:
         rate: Calls a second, for the whole lab; None if they are not paced, and so not sent again either.
-        delays: In how many seconds each call may go. `first` is the number of the first one's slot.
+        delays: In how many seconds each call may go. `first` is the number of the first one's slot, or
+            `NO_SLOT` while no limit has shown.
         ask_in: Without `delays`, the seconds until it is worth asking again.
         is_probe: Whether this slot, or else the next, is the first after a refusal that named no wait.
         stalled: The seconds since a call was last seen to get through.

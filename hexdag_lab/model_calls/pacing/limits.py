@@ -1,4 +1,4 @@
-"""Reads a 429: whether waiting can cure it, and what the provider says about its limit. It may say anything."""
+"""Reads a 429 or 529: whether waiting can cure it, and what the provider says about its limit. It may say anything."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from email.utils import parsedate_to_datetime
 from typing import NamedTuple
 
 from ...core.runs.pacing import RateRefusal
-from ..failures import is_denied
+from ..failures import ALIBABA_TOKENS, is_denied
 from ..response import ResponseReader
 
 MAX_WAIT = 120.0  #: seconds; a longer one is for a quota, and not for a rate
@@ -44,7 +44,7 @@ def read_refusal(response: ResponseReader, headers: Mapping[str, str], size: int
     wait = next(filter(None, _named_waits(headers, text, now)), None)
     if wait is not None and wait > MAX_WAIT:
         return None
-    is_for_tokens = bool(_ABOUT_TOKENS.search(text))
+    is_for_tokens = bool(_ABOUT_TOKENS.search(text) or ALIBABA_TOKENS.search(text))
     limit = max(_used_up(headers, size, now), default=None)
     if limit is None:
         return RateRefusal(wait, None, is_for_tokens)

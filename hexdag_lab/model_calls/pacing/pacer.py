@@ -8,7 +8,8 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
@@ -19,7 +20,6 @@ from typing import Literal, Protocol
 
 from ...core.runs.model_calls import CallReport, Grants
 from ...core.runs.pacing import PaceTarget, RateRefusal, SendSlots, SlotRequest
-from ..failures import TOO_MANY_REQUESTS
 from ..receipts import BYTES_IN_TOKEN, name_for_journal
 from ..recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
 from ..request import ModelRequest
@@ -52,20 +52,23 @@ class PacedCall(QueuedCall):
 
     def wait_to_send(self) -> Future[SendOrder] | None:
         """Return None if its model is not paced."""
-        if not self._pacer.targets or self.target not in self._pacer.targets:
+        if not self._pacer.targets or self.target not in self._pacer.targets or self.scope.root.skips_pace:
             return None
         self.size = _size_of(self.request)
         return self._pacer.hold(self, None)
 
     def note_sent(self) -> None:
         self.sent_at = time.monotonic()
+        self.number = next(self._pacer.sent_counts[self.request.host, self.request.model])
         self._pacer.under_way.add(self)
 
-    def wait_to_resend(self, headers: Mapping[str, str], content: bytes) -> Future[SendOrder] | None:
-        """It has got a 429. Return None if that is not about the rate."""
+    def wait_to_resend(self, status: int, headers: Mapping[str, str], content: bytes) -> Future[SendOrder] | None:
+        """It has got a status in `BUSY`. Return None if the caller is to get that."""
         self._pacer.under_way.discard(self)
+        if self.scope.root.skips_pace:
+            return None
         self.size = _size_of(self.request)
-        response = read_response(self.request.format, TOO_MANY_REQUESTS, "", content)
+        response = read_response(self.request.format, status, "", content)
         if (refusal := read_refusal(response, headers, self.size, time.time())) is None:
             return None
         return self._pacer.hold(self, replace(refusal, seconds=time.monotonic() - self.sent_at))
@@ -73,6 +76,7 @@ class PacedCall(QueuedCall):
     def end(self) -> None:
         self._pacer.note_ended(self)
         if self.order is not None and not self.order.done():
+            self.scope.root.has_left_pace = True
             self._pacer.drop(self)
 
 
@@ -104,6 +108,7 @@ class AttemptPacer:
         self._report, self._attempt = report, attempt
         self.targets: tuple[PaceTarget, ...] = ()
         self.under_way = set[PacedCall]()
+        self.sent_counts = defaultdict[tuple[str, str], Iterator[int]](count)
         self._queues: dict[PaceTarget, SendQueue[PacedCall]] = {}
         self._changes = SimpleQueue[Callable[[], None]]()
         self._numbers = count(1)

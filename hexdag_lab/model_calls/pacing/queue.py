@@ -9,6 +9,7 @@ from typing import Generic, TypeVar
 
 from ...core.runs.pacing import NO_SLOT, PaceTarget, RateRefusal, SendSlots, SlotRequest
 from .rule import WINDOW
+from .scatter import RefusalScatter
 
 MAX_RESENDS = 5
 FIRST_BACKOFF = 0.25  #: seconds that a refused call waits, if the provider names none
@@ -17,6 +18,8 @@ BACKOFF_FACTOR, TOKENS_BACKOFF_FACTOR = 2.0, 3.5  #: a large call may fit only i
 PROBE_WAITS = (0.0, 0.0, 1.0, 5.0, 20.0, WINDOW)
 MAX_OVERTAKEN = 2  #: refusals while others get through, after which the call itself may be the cause
 OVERTAKEN_WITHIN = 2.0  #: seconds; a later call may have got through in the next window
+MAX_CHANCE_WAIT = 2.0  #: seconds; a provider that asks for more means all calls
+CHANCE_BACKOFF = 0.1  #: in place of `FIRST_BACKOFF`
 MAX_ASKED = 64  #: slots at a time
 MAX_SILENCE = 0.5  #: seconds between two requests, by which the attempt hears of a Stop
 
@@ -27,11 +30,13 @@ class QueuedCall:
 
     Attributes:
         size: About its number of tokens.
+        number: The place of its latest try among all that its attempt has sent to the model.
         overtaken: How many of its `refusals` have come although a call just after its previous try had got through.
         probe_wait: Its entry of `PROBE_WAITS`, if that applies.
     """
 
     size: int
+    number: int = 0
     refusals: int = 0
     slot: int = NO_SLOT
     ready_at: float = 0.0
@@ -51,6 +56,7 @@ class SendQueue(Generic[Call]):
         self.calls: list[Call] = []
         self._refusals: list[RateRefusal] = []
         self._booked = deque[tuple[float, int, Call]]()  # the time, the slot and the call
+        self._scatter = RefusalScatter()
         self._asked: list[Call] = []
         self._ask_at = self._heard_at = self._stalled_at = 0.0
         self._is_probing = self._is_patient = self._counts_tokens = False
@@ -67,11 +73,16 @@ class SendQueue(Generic[Call]):
         call.overtaken += call.tried_at < self.last_accepted < call.tried_at + OVERTAKEN_WITHIN
         call.tried_at = now - refusal.seconds
         is_singled_out = call.overtaken >= MAX_OVERTAKEN and not refusal.is_for_tokens
-        self._refusals.append(replace(refusal, slot=call.slot, is_singled_out=is_singled_out))
+        is_scattered = self._scatter.add(call.number, call.refusals) and not _names_limit(refusal)
+        refusal = replace(refusal, slot=call.slot, is_singled_out=is_singled_out, is_scattered=is_scattered)
+        self._refusals.append(refusal)
         if call.refusals > MAX_RESENDS:
             return False
         factor = TOKENS_BACKOFF_FACTOR if refusal.is_for_tokens else BACKOFF_FACTOR
-        call.ready_at = now + (refusal.wait or FIRST_BACKOFF * factor ** (call.refusals - 1))
+        backoff = FIRST_BACKOFF
+        if is_scattered and call.slot == NO_SLOT:
+            backoff = CHANCE_BACKOFF
+        call.ready_at = now + (refusal.wait or backoff * factor ** (call.refusals - 1))
         call.probe_wait = PROBE_WAITS[call.refusals] if refusal.wait is None else 0.0
         return True
 
@@ -100,7 +111,7 @@ class SendQueue(Generic[Call]):
         self._stalled_at = now - slots.stalled
         calls = self._ready(now) if slots.is_probe else self._asked
         for slot, (delay, call) in enumerate(zip(slots.delays, calls, strict=False), slots.first):
-            self._booked.append((now + delay, slot, call))
+            self._booked.append((now + delay, NO_SLOT if slots.first == NO_SLOT else slot, call))
         self._is_probing &= not slots.delays
 
     def take_due(self, now: float) -> list[Call]:
@@ -136,3 +147,7 @@ class SendQueue(Generic[Call]):
         elif self._counts_tokens:  # small calls would take each bit of room that a large one waits for
             ready.sort(key=lambda call: -call.refusals)
         return ready[:MAX_ASKED]
+
+
+def _names_limit(refusal: RateRefusal) -> bool:
+    return refusal.is_for_tokens or refusal.rate is not None or (refusal.wait or 0.0) > MAX_CHANCE_WAIT

@@ -85,10 +85,11 @@ def _throughput(runs: list[_Run]) -> float:
 
 
 class ModelPace:
-    """Create it at the first refusal."""
+    """Create it at the first refusal. While chance explains the refusals, only the refused calls wait."""
 
     def __init__(self, now: float) -> None:
         self.rate = FIRST_RATE
+        self._has_met_limit = False
         self._next_slot = 0
         self._probe = NO_SLOT  # the first slot after the latest cut. Refusals of earlier ones are old news
         self._sent_at = self._paused_until = self._refused_at = now
@@ -107,6 +108,10 @@ class ModelPace:
     def has_given_up(self) -> bool:
         return self._gave_up_at < inf
 
+    @property
+    def holds_new_calls(self) -> bool:
+        return self._has_met_limit and not self.has_given_up
+
     def is_over(self, now: float, answered_at: float) -> bool:
         """Whether to forget it, so that the next refusal starts afresh."""
         if self.has_given_up:
@@ -117,6 +122,8 @@ class ModelPace:
         """`answered_at` is when the model last answered anybody in the lab."""
         for refusal in request.refusals:
             self._note(refusal, now)
+        if not self._has_met_limit:
+            return SendSlots(MAX_RATE, (0.0,) * len(request.sizes), NO_SLOT)
         if request.refusals and not request.has_accepted_calls and self._is_hopeless(now, answered_at):
             self._gave_up_at = now
         if self.has_given_up:
@@ -138,6 +145,11 @@ class ModelPace:
 
     def _note(self, refusal: RateRefusal, now: float) -> None:
         self._refused_at = now
+        if not self._has_met_limit:
+            self._stalled_at = self._paused_until = now
+            if refusal.is_scattered:
+                return
+            self._has_met_limit = True
         self._counts_tokens |= refusal.is_for_tokens
         if refusal.slot >= self._next_slot:  # it is from a pace that is forgotten
             refusal = replace(refusal, slot=NO_SLOT)

@@ -29,7 +29,7 @@ class LabPaces:
             if pace.is_over(now, self._answered_at.get(target, -inf)):
                 del self._paces[target]
         slots = None if request is None else self._slots_for(request, now)
-        targets = tuple(target for target, pace in self._paces.items() if not pace.has_given_up)
+        targets = tuple(target for target, pace in self._paces.items() if pace.holds_new_calls)
         return replace(message, pace=PaceReply(targets, slots))
 
     def _slots_for(self, request: SlotRequest, now: float) -> SendSlots:

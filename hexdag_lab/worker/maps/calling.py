@@ -15,6 +15,7 @@ from ...core.base.errors import NoRetry, UnboundParameter
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
 from ...core.runs.items import Each
+from ...core.runs.run import is_final
 from ...model_calls.tickets import Activity
 from ...pickling.ship import Loaded, is_async
 from ..agent_node import Given
@@ -24,6 +25,7 @@ from ..failures import failure_of
 from ..files.audit_hook import Accesses
 from ..process.timeout import RunningCall, call_with_timeout
 from ..services import Services
+from ..steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
 from ..steps.scope import StepScope
 from .identity import UNSTABLE
 from .outcomes import ItemOutcome, MapItem, key_text
@@ -79,6 +81,7 @@ class ItemCaller:
         self._loaded, self._timeout, self._ctx, self._task = loaded, each.timeout, ctx, ctx.task
         self._arguments, self._threads, self._accesses = arguments, threads, accesses
         self._world, self._node_scope, self._on_pass = world, node_scope, on_pass
+        self._each = each
         self._runs_on_loop = runs_on_loop(loaded.fn)
 
     async def call(self, item: MapItem, failures: int) -> ItemOutcome | None:
@@ -117,12 +120,21 @@ class ItemCaller:
         on_loop: bool,
         *,
         is_rescue: bool = False,
+        skips_pace: bool = False,
     ) -> ItemOutcome | None:
         scope = self._scope_of(item, failures + is_rescue)
+        if scope.calls is not None:
+            scope.calls.skips_pace = skips_pace
         arguments = self._arguments(item)
         self._ctx.of_item(item.key, arguments, failures, scope)
         with scope.entered():
-            outcome = await self._call_item(partial(call, arguments), on_loop, scope.waited)
+            outcome, has_timed_out = await self._call_item(partial(call, arguments), on_loop, scope.waited)
+            if has_timed_out:
+                warn_of_questions(scope, has_timed_out=True)
+        if needs_unpaced_pass(scope, has_timed_out=has_timed_out):
+            unpaced = await self._outcome(item, failures, call, on_loop, is_rescue=is_rescue, skips_pace=True)
+            if not self._loses_retries(unpaced, failures):
+                return unpaced
         if scope.attempt.signal is not None or (scope.recorder is not None and scope.recorder.refusal):
             return None
         if scope.error is not None:
@@ -132,6 +144,12 @@ class ItemCaller:
         if outcome.failure is not None and self._loaded.on_error is None and (calls := scope.calls) is not None:
             return outcome._replace(is_denied=calls.is_denied and not calls.attempt.has_answers)
         return outcome
+
+    def _loses_retries(self, outcome: ItemOutcome | None, failures: int) -> bool:
+        """`retry_on` may name the timeout, and not the refusal that the item has got in its place."""
+        if outcome is None or outcome.failure is None or outcome.failure.final:
+            return False
+        return failures < self._each.retries and is_final(outcome.failure, self._each.retry_on)
 
     def _scope_of(self, item: MapItem, failures: int) -> StepScope:
         node = self._node_scope
@@ -147,7 +165,8 @@ class ItemCaller:
             return StepScope(node.attempt, calls, item_content=None)
         return StepScope(node.attempt, calls, item_content=content, is_keyed=is_keyed)
 
-    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> ItemOutcome:
+    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> tuple[ItemOutcome, bool]:
+        """Also return whether the item has failed of a timeout in its own code."""
         accesses = Accesses(own_process=False)
         try:
             with accesses:
@@ -156,10 +175,10 @@ class ItemCaller:
         except BaseException as error:  # the user's code may raise anything
             if _is_cancelled():
                 raise
-            return ItemOutcome("failed", failure=failure_of(error))
+            return ItemOutcome("failed", failure=failure_of(error)), is_own_timeout(error)
         finally:
             self._accesses.add(accesses)
-        return ItemOutcome("done", value, files=accesses.files_read())
+        return ItemOutcome("done", value, files=accesses.files_read()), False
 
     async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
         if on_loop:

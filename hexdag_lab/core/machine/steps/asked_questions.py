@@ -9,6 +9,8 @@ from ...runs.steps import StepGrant
 from ..questions.questions import answered, ask
 from .announced import AnnouncedStep
 from .record import StepEntry
+from .replay_rules import Restart
+from .stuck_retries import would_fail_run
 
 
 class AnnouncedQuestion(AnnouncedStep):
@@ -19,6 +21,8 @@ class AnnouncedQuestion(AnnouncedStep):
         assert asks is not None
         if (own := state.steps.waits.get(self.intent.id)) is not None:
             return self._follow(state.questions[own])
+        if self.intent.renews:
+            return self._renew(state.steps.entries[self.intent.renews])
         if asks.why:  # the code cannot use the answer that it got
             return self._ask(is_again=False)
         entries = self._earlier_entries()
@@ -27,6 +31,22 @@ class AnnouncedQuestion(AnnouncedStep):
             return self._follow(found)
         is_again = not all(self._stands(entry, entries) for entry in entries.values())
         return self._ask(is_again=is_again, diverges=found is not None)
+
+    def _renew(self, left: StepEntry) -> StepGrant:
+        """The node would fail of its own timeout. Keep its question open, if it can start again with the answer."""
+        state, current = self.step.state, self.current
+        if not would_fail_run(state, self.node):
+            return StepGrant("refuse", why="the run goes on after its failure")
+        steps = current.scope.progress.steps
+        later = filter(None, map(state.steps.entries.get, steps[steps.index(left.id) + 1 :]))
+        for entry in later:
+            if entry.may_have_acted or _repeats(entry, left):
+                return StepGrant("refuse", why="its code has gone on without the answer")
+        for entry in current.requests():
+            is_unused = entry.state == "done" and not current.owns(entry)
+            if entry.intent.renews and is_unused and current.restart_since(entry) is Restart.CRASH:
+                return StepGrant("refuse", why="a restart has cost it an answer, and would do so for ever")
+        return self._follow(state.questions[left.request])
 
     def _stands(self, entry: StepEntry, entries: dict[str, StepEntry]) -> bool:
         """A node that has not acted may ask different questions in any order, as in a loop over a set."""
@@ -90,3 +110,8 @@ class AnnouncedQuestion(AnnouncedStep):
         else:
             id_ = ask(self.step, self.node, self.intent.name, asks, self.intent.place)
         return self.record("waiting", request=id_, diverges=diverges)
+
+
+def _repeats(entry: StepEntry, earlier: StepEntry) -> bool:
+    """Whether a step asks the same again, as in a retry loop of the user's."""
+    return entry.intent.ask == earlier.intent.ask and not entry.intent.renews
