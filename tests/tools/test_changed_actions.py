@@ -72,8 +72,9 @@ def test_an_action_that_is_no_longer_called_is_dropped_although_the_result_is_th
 
 def test_each_version_keeps_its_actions_through_edits_above_and_their_undoing(lab):
     run = desk(lab)
-    for extra in (5, 5000, 0):
+    for extra, planned in ((5, 1), (5000, 0), (0, 1)):
         edit(run, "triage", extra=extra)
+        assert ShownItems(run.view, "solve").figures([1])[0].actions["refund"] == planned
     assert [rows(run.compare(1, number)) for number in (2, 3, 4)] == [[("T2", "changed")], [("T2", "dropped")], []]
 
 
@@ -93,7 +94,7 @@ def test_other_words_are_counted_apart_and_shown_whole_as_text(lab):
     edit(run, "solve", limit=100, reason="It has <b>come</b> broken")
     assert rows(run.compare(1, 2)) == [("T3", "dropped"), ("T1", "text"), ("T2", "text")]
     html = run.compare(1, 2)._repr_mimebundle_()["text/html"]
-    assert "It has <del>arrived </del><ins>&lt;b&gt;come&lt;/b&gt; </ins>broken" in html
+    assert "It has<del> arrived</del><ins> &lt;b&gt;come&lt;/b&gt;</ins> broken" in html
     assert html.index("1 of 3 act differently") < html.index("<table>")
     items = ShownItems(run.view, "solve")
     for only, positions in (("acts-differently", [2]), ("only-text", [0, 1])):

@@ -14,7 +14,8 @@ CONTEXTS = (40, 24, 12, 4)  #: characters that an excerpt keeps beside a differe
 _HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 #: An escape such as \n is no part of the next word, and each Chinese or Japanese character is a word of its own.
 _WORD = re.compile(r"\\.|\d+\.\d+|[^\W\u2e80-\u9fff]{1,30}|\S")
-_WORD_WITH_BLANKS = re.compile(r"[^\s\u2e80-\u9fff]+\s*|.", re.DOTALL)
+#: These add up to the whole text. An amount, an id or an address is one word.
+_WORD_WITH_BLANKS = re.compile(r"\s*(?:(?:[^\W\u2e80-\u9fff]|[-.,:/@'](?=\w))+|\S)|\s+")
 _SMALL_GAP = re.compile(r"[^\w\n]{0,3}")
 
 WordSpan = tuple[int, int]

@@ -169,6 +169,8 @@ def _restorable(
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
         if then is None or rec is None or rec.state not in PASSED or rec.stale or rec.in_pool or is_pruned(rec):
             return False
+        if state.dry_run and state.steps.of_node(name).scopes and rec.fence != state.nodes.get(name, rec).fence:
+            return False  # its conversations would stay those of the undone edit, and a replay is free
         has_effects = entry.spec.effects or name in state.steps.actors
         if (has_effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(name):
             return False  # side effects and values set by hand stay until the user asks

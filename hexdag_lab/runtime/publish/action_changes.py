@@ -9,9 +9,8 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
-from ...core.base.field_types import brief
 from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, dots_more, first_few
+from ...core.base.wording import counted, dots_more, first_few, shortened
 from ...core.machine.state import RunState
 from ...core.runs.action_diff import ActionChange, diff_actions
 from ...core.runs.run import SETTLED, NodeRecord, NodeState
@@ -21,6 +20,7 @@ from .item_frames import frame_of
 from .run_view import RunView
 from .version_actions import ACTION_KINDS, ItemActions, VersionActions
 
+MAX_ARGUMENT = 30  #: characters of an unchanged one in a line
 MAX_NAMED = 3  #: items that are not compared, in a sentence
 
 
@@ -147,11 +147,13 @@ class ActionChanges:
             return
         yield from (f"  {line}" for line in self.gaps)
         rows = self.rows
-        for key, change in rows[:MAX_LISTED]:
-            item = f"item {key_text(key)}: " if self.is_map else ""
+        # One change of text is enough as an example. More would push the others off the screen.
+        most = min(MAX_LISTED, 1 + sum(change.change != "text" for _, change in rows))
+        for key, change in rows[:most]:
+            item = f"{key_text(key)}: " if self.is_map else ""
             yield safe_line(f"  {item}{change.change} {change.tool}({', '.join(_argument_texts(change))})")
-        if len(rows) > MAX_LISTED:
-            yield f"  {dots_more(len(rows) - MAX_LISTED)}; .changed_actions() or --json has all"
+        if len(rows) > most:
+            yield f"  {dots_more(len(rows) - most)}; .changed_actions() or --json has all"
 
     def as_data(self) -> dict[str, Any]:
         def named(key: Any) -> str | None:
@@ -181,7 +183,7 @@ def _argument_texts(change: ActionChange) -> Iterator[str]:
         if old is not None and new is not None and old.get(name) != new.get(name):
             yield f"{name}: {difference_text(old.get(name), new.get(name))}"
         elif change.change != "text":
-            yield f"{name}={brief(value)}"
+            yield f"{name}={shortened(repr(value), MAX_ARGUMENT)}"
 
 
 def acting_nodes(state: RunState) -> set[str]:

@@ -156,7 +156,7 @@ class ItemChanges:
             parts.append(f"{unfinished:,} not finished on both sides")
         return ", ".join(parts)
 
-    def lines(self, node: str, *, with_texts: bool) -> Iterator[str]:
+    def lines(self, node: str, *, with_texts: bool, most: int = MAX_LISTED) -> Iterator[str]:
         """Yield the counts, and a line for each of the first changed items."""
         if not self.may_differ:
             return
@@ -167,15 +167,15 @@ class ItemChanges:
             yield safe_line(f"{node}: its items cannot be compared: {error}")
             return
         with_texts = with_texts and self.shows_values()
-        for item in self.changed[:MAX_LISTED]:
+        for item in self.changed[:most]:
             line = f"  item {key_text(item.key)}"
             if with_texts and item.position in self.untried:
                 line += f": {value_text(item.after, 2 * MAX_VALUE)}"
             elif with_texts:
                 line += f": {difference_text(item.before, item.after)}"
             yield safe_line(line)
-        if len(self.changed) > MAX_LISTED:
-            yield f"  {dots_more(len(self.changed) - MAX_LISTED)}; .changed_items({node!r}) has all"
+        if 0 < most < len(self.changed):
+            yield f"  {dots_more(len(self.changed) - most)}; .changed_items({node!r}) has all"
 
 
 def _outcomes(values: MapValues) -> dict[int, Any]:

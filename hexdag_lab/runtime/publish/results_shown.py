@@ -25,7 +25,7 @@ from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
 from .action_changes import ActionChanges, action_changes, actions_frame
-from .item_changes import ItemChanges
+from .item_changes import MAX_LISTED, ItemChanges
 from .item_values import state_in
 from .run_view import RunView, settings_of, shows_results, values_in
 
@@ -249,7 +249,9 @@ class Comparison(NamedTuple):
             told |= {node for node, changes in self.item_changes.items() if changes.shows_values()}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         for node, changes in self.item_changes.items():
-            lines += [f"  {line}" for line in changes.lines(node, with_texts=with_texts)]
+            is_told = node in self.action_changes and self.action_changes[node].rows  # its actions say more
+            most = 0 if is_told else MAX_LISTED
+            lines += [f"  {line}" for line in changes.lines(node, with_texts=with_texts, most=most)]
         graph = str(self.graph)
         lines += [f"  {line}" for line in graph.splitlines()]
         if self.shown_evidence is not None:

@@ -17,7 +17,7 @@ from ...core.machine.explain.work import version_at_end
 from ...core.machine.state import RunState
 from ...core.machine.steps.record import StepEntry
 from ...core.runs.items import ItemRow
-from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.run import SETTLED, NodeRecord, NodeState
 from ...core.runs.value import Kept
 from ...worker.maps.outcomes import ItemOutcome, decode_batch, key_text
 from ...worker.maps.source import ItemSource, source_of
@@ -37,6 +37,7 @@ from .item_values import (
 )
 from .run_view import RunView, hides_result, items_in, reader_of, shows_results
 from .step_reader import StepReader
+from .version_actions import ItemActions, VersionActions
 
 SAMPLED_BATCHES = 3  #: of reports, which mostly tell whether values may be shown
 _RANKS = {state: rank for rank, state in enumerate(FIRST)}
@@ -106,12 +107,15 @@ class ShownItems:
         if rec is not self._rec:
             self._changes.clear()
             self._actions.clear()
+            if state.dry_run and rec.state in SETTLED:  # see `of_other_pass`
+                self._figures.clear()
         self._view, self._rec, self._made_of, self._attempt = view, rec, made_of, attempt
         self.revision += 1
         self.notes: list[str] = []
         self._has_fault = False
         self._steps: StepReader | None = None
         self._listed: ItemList | None = None
+        self._of_other_passes: dict[int | None, ItemActions] | None = None
         self._read_results()
         self._read_items(up)
 
@@ -295,9 +299,22 @@ class ShownItems:
             ),
             refused=tuple(dict.fromkeys(step.name for step in steps if step.is_refused)),
         )
+        if (own := self.of_other_pass(position)) is not None:
+            figures = figures._replace(actions=Counter(step.intent.name for step in own.steps), refused=own.refused)
         if self.states[position] in (*WITH_RESULT, "failed"):
             self._figures[position] = figures
         return figures
+
+    def of_other_pass(self, position: int) -> ItemActions | None:
+        """In a dry run, return an item's actions if its result is not of the pass that was recorded last."""
+        state = self._view.state
+        if self._of_other_passes is None:
+            self._of_other_passes = {}
+            if state.dry_run and self._rec.state in SETTLED and self.earlier_versions:
+                with suppress(HexdagError, OSError):  # the latest pass is then all that is known
+                    items = VersionActions(self._view, state.version, self.node).items.values()
+                    self._of_other_passes = {item.position: item for item in items if not item.is_latest}
+        return self._of_other_passes.get(position)
 
     # -- other versions
 

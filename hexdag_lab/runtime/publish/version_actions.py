@@ -29,12 +29,20 @@ _WHY_UNKNOWN = {"done": "", "failed": FAILED, "rescued": FAILED}  #: by the stat
 
 
 class ItemActions(NamedTuple):
-    """Those of an item, or of a plain node. If they may be incomplete, `why_unknown` has the reason."""
+    """Those of an item, or of a plain node.
+
+    Attributes:
+        why_unknown: Why they may be incomplete; empty if they are not.
+        refused: The requests that a dry run has not sent.
+        is_latest: Whether they are of the pass that its conversation shows.
+    """
 
     position: int | None = None
     key: Any = None
     steps: tuple[StepEntry, ...] = ()
     why_unknown: str = ""
+    refused: tuple[str, ...] = ()
+    is_latest: bool = True
 
     @property
     def calls(self) -> list[ActionCall]:
@@ -162,5 +170,13 @@ class VersionActions:
         steps = [step for step in self._steps_by_scope.get(scope, ()) if step.pass_id[0] in fences]
         # A pass that continues from a checkpoint adds to the one before. Any other replaces it.
         start = max((step.pass_id for step in steps if not step.intent.place.is_resumed), default=(0, 0, 0))
+        recorded = self._state.steps.scope(self.node, scope)
+        is_latest = recorded.pass_id[0] in fences
+        if is_latest and not recorded.is_resumed:  # it may only have called a model
+            start = recorded.pass_id
         latest = {step.key: step for step in steps if step.pass_id >= start and step.state != "dropped"}
-        return ItemActions(steps=tuple(step for step in latest.values() if step.intent.kind in ACTION_KINDS))
+        return ItemActions(
+            steps=tuple(step for step in latest.values() if step.intent.kind in ACTION_KINDS),
+            refused=tuple(dict.fromkeys(step.intent.name for step in latest.values() if step.intent.kind == "refused")),
+            is_latest=is_latest or not recorded.progress.steps,
+        )

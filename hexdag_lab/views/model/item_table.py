@@ -252,7 +252,8 @@ class ItemTable:
         paths = list(dict.fromkeys([*islice(are_numbers, MAX_FIELDS), *changed[:MAX_FIELDS]]))
         if part == "result" and not paths:  # errors and states stand there
             paths = [()]
-        shown = {(), *paths[: MAX_SHOWN[part]], *changed[: MAX_SHOWN[part]]}
+        telling = [path for path in paths if not self._repeats_key(values, path)] or paths
+        shown = {(), *telling[: MAX_SHOWN[part]], *changed[: MAX_SHOWN[part]]}
         for id_, path in {_column_id(part, path): path for path in paths}.items():
             yield {
                 "id": id_,
@@ -261,6 +262,12 @@ class ItemTable:
                 "is_number": are_numbers.get(path, False),
                 "is_shown": path in shown,
             }
+
+    def _repeats_key(self, values: list[Any], path: CellPath) -> bool:
+        """Whether a field only has the key of its item, as an id does."""
+        cells = enumerate(cells_at(values[:PAGE], path))
+        known = [(at, cell) for at, cell in cells if values[at] is not ABSENT]
+        return bool(known) and all(isinstance(cell, str) and cell == self._items.key(at) for at, cell in known)
 
     def _changes_of(self, position: int) -> dict[CellPath, tuple[str, str]]:
         change = self._changed.get(position)
@@ -304,6 +311,8 @@ class ItemTable:
             origin = OldItem(version=old.version, position=old.position, has_conversation=has_conversation)
         compared = self._compared.get(position, ComparedItem(position, None))
         warnings = [f"The dry run has refused {request}." for request in items.figures([position])[0].refused]
+        if items.of_other_pass(position) is not None and items.figures([position])[0].calls:
+            warnings.append("The conversation below is of another version than this result.")
         if compared.why_not_compared:
             warnings.append(f"Its actions are not compared: {compared.why_not_compared}.")
         return {

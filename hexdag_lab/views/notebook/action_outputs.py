@@ -71,7 +71,8 @@ class CellActions:
 def _compare(view: RunView, name: str) -> ChangedActions | None:
     """A running map is left to its table, because a cell is drawn ten times a second."""
     rec = view.state.nodes[name]
-    if rec.state not in (*_ENDED, NodeState.SUSPENDED) or name in view.outdated:
+    has_results = rec.state in _ENDED or (rec.state is NodeState.SUSPENDED and rec.items.done)
+    if not has_results or name in view.outdated:
         return None
     changes = latest_action_changes(view, name)
     return None if changes is None else changed_actions(changes)

@@ -20,7 +20,7 @@ _STYLE = """<style>
 div.hexdag-changes{font-size:var(--jp-ui-font-size1,13px);line-height:1.45}
 div.hexdag-changes>div{margin-top:6px}
 div.hexdag-changes table{margin:4px 0;table-layout:auto;font-size:inherit}
-div.hexdag-changes table :is(td,th){text-align:left;vertical-align:top;padding:3px 10px;max-width:none}
+div.hexdag-changes table :is(td,th){text-align:left!important;vertical-align:top;padding:3px 10px;max-width:none}
 div.hexdag-changes table td:last-child{white-space:pre-wrap;overflow-wrap:anywhere}
 div.hexdag-changes small{font-size:inherit;opacity:.75}
 div.hexdag-changes summary{cursor:pointer}

@@ -26,7 +26,7 @@ from ...core.base.word_diff import LONG_LINE, marked_lines
 from ...core.base.wording import dots_more, duration
 from ...core.evidence.finding import Reader
 from ...core.evidence.text import verdict_line
-from ...core.machine.explain.dry_runs import status_text
+from ...core.machine.explain.dry_runs import dry_run_note, status_text
 from ...core.machine.explain.turns import thinking_agents, troubles
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
@@ -113,6 +113,8 @@ def run(
     open_ = list(state.open_proposals())
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
     below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
+    if state.dry_run:
+        below.append(Text(dry_run_note(state), "magenta"))
     if shown is not None:
         elsewhere = "" if fits(state, shown, width, height) else "above" if ask else "shown by hexdag-lab inbox"
         below.append(card(state, shown, now, width, diff_is=elsewhere))
