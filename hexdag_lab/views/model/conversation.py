@@ -8,8 +8,14 @@ from dataclasses import replace
 from ...core.base.safe_text import safe
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Choice
-from ...runtime.publish.conversations.conversation import ConversationTurn, RecordedConversation, argument_texts
+from ...runtime.publish.conversations.conversation import (
+    ConversationTurn,
+    RecordedConversation,
+    argument_texts,
+    changed_texts,
+)
 from ...runtime.publish.conversations.reader import ConversationReader
+from .call_fields import field_data
 from .conversation_data import ConversationAsked, ThreadData, TurnData
 from .questions import asked as open_questions
 from .tool_calls import call_row, shown_to
@@ -76,6 +82,10 @@ class ConversationPage:
             "depth": turn.depth,
             "omitted": sum(max(0, len(text) - most) for text in texts),
         }
+        if changes := changed_texts(turn):
+            data["changes"] = [(name, within(proposed), within(ran)) for name, proposed, ran in changes]
+        if turn.injected:
+            data["injected"] = field_data(turn.injected)
         for image in turn.images:
             self._add_image(data, image)
         self._add_decision(data)

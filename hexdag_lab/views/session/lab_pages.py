@@ -81,7 +81,7 @@ class LabPages:
                 is_unopposed = not tally.is_opposed(state, proposal, viewer)  # one click must not pass over a no
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
                     alike.append(proposal.id)
-        self._item_previews.add_to(cards, lambda run: self._lab.open_run(run).view)
+        self._item_previews.add_to(cards, lambda run: self._lab.open_run(run).view, questions)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past, run_by_proposal = [], {}
         for row in list(rows)[-MOST_RUNS:]:

@@ -254,16 +254,19 @@ class Transcript:
             turn.role = "action"
         if step.arguments or not step.why_no_text:
             turn.arguments = step.arguments
+            turn.proposed_arguments = step.proposed_arguments
+            turn.injected = dict(step.injected)
         turn.result = result
         if is_preview:
             self._previews.add(number)
 
     def _asked_for(self, step: RecordedStep) -> int | None:
         """Return the model's call that a step carries out. Code may add arguments, or offer it under another name."""
+        proposed = step.proposed_arguments or step.arguments
 
         def likeness(number: int) -> tuple[bool, bool, bool]:
             turn = self._turns[number]
-            has_arguments = bool(turn.arguments) and (turn.arguments or {}).items() <= step.arguments.items()
+            has_arguments = bool(turn.arguments) and (turn.arguments or {}).items() <= proposed.items()
             return turn.name == step.name, has_arguments, number > self._latest_answer
 
         waiting = (each for each in self._not_run if each in self._not_told and self._turns[each].depth == step.depth)
@@ -285,6 +288,8 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     turn.state = step.state if step.recorded else ""
     if step.state in _STATES:
         turn.notes.append(_STATES[step.state])
+    if step.corrected_by:
+        turn.notes.append(f"corrected by {step.corrected_by}")
     if step.approved_by:
         verb = "answered" if step.kind == "question" else "approved"
         turn.notes.append(f"{verb} by {', '.join(step.approved_by)}")
