@@ -96,6 +96,6 @@ function runView(run) {
   const orphaned = !run.led && (run.status === 'RUNNING' || run.status === 'PAUSED') ? ' · its program has ended' : '';
   const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[run.status] ?? '');
   const done = run.status === 'FAILED' || run.status === 'CANCELLED' ? '' : `${run.done}/${run.nodes} `;
-  const text = `${run.id} v${run.version} ${done}${run.status.toLowerCase()}${waits}${orphaned}`;
+  const text = `${run.id} v${run.version} ${done}${run.status.toLowerCase()}${run.dry_run ? ' (dry run)' : ''}${waits}${orphaned}`;
   return el(`li.hexdag-${run.status.toLowerCase()}`, {}, shape, ` ${text}`);
 }

@@ -46,7 +46,8 @@ def _calls(options: argparse.Namespace) -> None:
         if options.number is not None:
             numbers = [_checked_number(calls, options)]
         if options.export is not None:
-            _export(calls, numbers, Path(options.export), for_excel=options.excel)
+            is_dry_run = any(row.id == options.run and row.dry_run for row in lab.runs())
+            _export(calls, numbers, Path(options.export), for_excel=options.excel, is_dry_run=is_dry_run)
         elif options.json:
             print(json.dumps([{"number": number, **calls[number].figures()} for number in numbers], default=repr))
         elif options.number is not None:
@@ -139,15 +140,16 @@ def wrapped(text: str) -> str:
     return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in text.split("\n"))
 
 
-def _export(calls: CallList, numbers: list[int], path: Path, *, for_excel: bool) -> None:
+def _export(calls: CallList, numbers: list[int], path: Path, *, for_excel: bool, is_dry_run: bool) -> None:
     if path.suffix not in (".jsonl", ".csv"):
         raise ValueError(f"--export writes .jsonl or .csv, not {path.name}; for example, use --export calls.jsonl")
     if path.exists():
         raise ValueError(f"{path} exists already; delete it, or choose another name")
-    records = (_record(number, calls[number]) for number in numbers)
+    mark = {"dry_run": True} if is_dry_run else {}  # the calls were real, but the results of their tools were not
+    records = (_record(number, calls[number]) | mark for number in numbers)
     escaped = 0
     if path.suffix == ".csv":
-        escaped = export_csv(path, _csv_rows(records), for_excel=for_excel)
+        escaped = export_csv(path, _csv_rows([*EXPORTED, *mark], records), for_excel=for_excel)
     else:
         # A prompt may have half of a character, which becomes the escape that JSON has for it.
         with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
@@ -161,8 +163,8 @@ def _record(number: int, call: ModelCall) -> dict[str, Any]:
     return {"number": number} | {name: getattr(call, name) for name in (*FIGURES, *TEXTS)}
 
 
-def _csv_rows(records: Iterable[dict[str, Any]]) -> Iterable[Iterable[Any]]:
-    yield EXPORTED
+def _csv_rows(heads: list[str], records: Iterable[dict[str, Any]]) -> Iterable[Iterable[Any]]:
+    yield heads
     for record in records:
         yield [_as_json(value) if isinstance(value, list) else value for value in record.values()]
 

@@ -18,6 +18,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.export import HOW_TO_RUN
 from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
+from ...core.machine.explain.dry_runs import dry_run_note, status_text
 from ...core.machine.state import RunState
 from ...core.runs.dry_run import dry_run_of
 from ...core.studies.terms import parent_of
@@ -207,6 +208,8 @@ def _started(options: argparse.Namespace, run: Run, console: Any) -> None:
 def _print_planned(run: Run, console: Any) -> None:
     if not run.dry_run:
         return
+    if not console.is_terminal:  # the live screen has it
+        console.print(dry_run_note(run.state), markup=False, soft_wrap=True)
     actions = run.planned_actions
     console.print(f"dry run: {counted(len(actions), 'action')} planned, and none has run")
     for action in actions[:MAX_PLANNED]:
@@ -243,5 +246,5 @@ def _attach(options: argparse.Namespace) -> int:
         _traces(run)
         if run.status in GOING_ON:
             raise HexdagError(f"the process that led {run.id} has ended; continue with hexdag-lab attach {run.id}")
-        console.print(f"run {run.id} is {run.status}")
+        console.print(f"run {run.id} is {status_text(run.state)}")
         return 0 if run.status == "SUCCEEDED" else 1
