@@ -275,6 +275,24 @@ def test_a_change_can_be_tried_and_its_votes_earn_no_trust(lab, book):
     assert not lessons(run.state)
 
 
+@pytest.mark.slow
+@pytest.mark.process
+def test_its_study_needs_no_stand_in_either(lab, book):
+    def work(book, amount=1):
+        pay(book, amount)
+        return amount
+
+    def total(work):
+        return work
+
+    run = draft(lab, work, total, book=book)
+    result(run)
+    study = run.improve("total", may_change=["work"], best="max", sandbox=False, repeats=1)
+    assert study.submit(params={"work": {"amount": 2}}).wait(PATIENCE).score == 2
+    study.propose().vote(ME, "approve")
+    assert (result(run), amounts_of(run), lines(book)) == (2, [2], [])
+
+
 @pytest.mark.parametrize(
     ("options", "advice"),
     [
@@ -320,6 +338,7 @@ def command(tmp_path, monkeypatch, capsys):
 def test_the_command_lists_the_actions_and_keeps_the_kind_of_a_run(command):
     code, said = command("--run-id", "draft", "--dry-run", "--allow", "shop.test")
     assert (code, "pay(book='book', amount=10)" in said) == (0, True)
+    assert "(dry run) has already" in command("--run-id", "draft", "--dry-run", "--allow", "shop.test")[1]
     assert "cannot become a real one" in command("--run-id", "draft")[1]
     assert "allows shop.test" in command("--run-id", "draft", "--dry-run")[1]
     assert "add --dry-run" in command("--allow", "shop.test")[1]

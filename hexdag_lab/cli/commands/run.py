@@ -18,7 +18,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.export import HOW_TO_RUN
 from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
-from ...core.machine.explain.dry_runs import dry_run_note, status_text
+from ...core.machine.explain.dry_runs import dry_run_note, marked, status_text
 from ...core.machine.state import RunState
 from ...core.runs.dry_run import dry_run_of
 from ...core.studies.terms import parent_of
@@ -148,7 +148,7 @@ def _has_ended(options: argparse.Namespace, id_: str, dag: Dag, inputs: dict[str
         _traces(run)
         run.wait()
         text = "succeeded earlier, as it was then; nothing ran now" if differs else "has already succeeded"
-        console.print(f"run {id_} {text}", soft_wrap=True)
+        console.print(f"run {marked(id_, run.dry_run)} {text}", soft_wrap=True)
         return True
 
 
@@ -211,7 +211,7 @@ def _print_planned(run: Run, console: Any) -> None:
     if not console.is_terminal:  # the live screen has it
         console.print(dry_run_note(run.state), markup=False, soft_wrap=True)
     actions = run.planned_actions
-    console.print(f"dry run: {counted(len(actions), 'action')} planned, and none has run")
+    console.print(f"{counted(len(actions), 'action')} planned")
     for action in actions[:MAX_PLANNED]:
         console.print(f"  {safe_line(action.caller)}: {action}", markup=False, soft_wrap=True)
     if rest := actions[MAX_PLANNED:]:
