@@ -75,6 +75,12 @@ MISTAKES_WITH_DEFINITIONS = {"I paid on Monday and the parcel has not left yet":
 TICKETS = dict.fromkeys(MISTAKES, "billing") | dict.fromkeys(MISTAKES_WITH_DEFINITIONS, "shipping")
 TICKETS |= {f"Where is order {number}?": "shipping" for number in range(4101, 4137)}
 TICKETS |= {f"The code {number} does not let me in": "login" for number in range(7301, 7337)}
+COMPLAINTS = {
+    "T102": ("Ann Lee", "The desk arrived with a cracked top.", "O-5102", 240, "Damaged in transit"),
+    "T107": ("Bo Chan", "You charged me twice for one lamp.", "O-5131", 85, "Duplicate charge"),
+    "T111": ("Cy Okafor", "My chairs have not come after five weeks.", "O-4870", 320, "Lost by the carrier"),
+    "T114": ("Di Novak", "One cushion is torn, but I would like to keep the sofa.", "O-5144", 900, "Torn on arrival"),
+}
 PIPELINE = """\
 from sklearn import datasets, metrics, model_selection, svm
 
@@ -114,7 +120,7 @@ def main() -> None:
     if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
-    scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research}
+    scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research, "approval": shoot_approval}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -300,6 +306,29 @@ def shoot_calls(browser: Browser) -> None:
         page.get_by_role("region", name="Conversation").wait_for()
         page.locator(".failure pre").evaluate("trace => trace.remove()")  # it has the path of this file
         shoot(page, "calls")
+
+
+def shoot_approval(browser: Browser) -> None:
+    """Refunds wait on the page Decide, and one of them is being corrected."""
+
+    @hx.tool(approve=True, edited=lambda result, _: result)
+    def refund(order: str, amount: int, reason: str) -> str:
+        return f"Refunded ${amount} for {order}: {reason}"
+
+    @hx.node(each="tickets", concurrency=1)
+    def solve(ticket: dict[str, Any]) -> object:
+        return refund(ticket["order"], ticket["amount"], ticket["reason"])
+
+    fields = ("customer", "message", "order", "amount", "reason")
+    tickets = {key: dict(zip(fields, values, strict=True)) for key, values in COMPLAINTS.items()}
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        lab.start(hx.Dag.of(solve), {"tickets": tickets}, "desk")
+        page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1100, height=560)
+        page.get_by_text(f"{len(tickets)} times").wait_for()
+        page.get_by_role("button", name="Edit").last.click()
+        page.get_by_label("amount").fill("450")
+        page.get_by_label("Why you changed it").fill("The customer keeps the sofa.")
+        shoot(page, "approval")
 
 
 def fit_window_to_cell(page: Page) -> None:

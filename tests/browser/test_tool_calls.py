@@ -7,9 +7,10 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.tools.desk import ME, chat, open_gate, pass_gate, requests, result, start
+from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start
+from tests.tools.test_inbox import shipping
 
-from .conftest import Serving
+from .conftest import PHONE, Serving
 
 pytestmark = pytest.mark.timeout(240)
 
@@ -106,17 +107,147 @@ def test_a_colleague_rejects_one_call_and_approves_the_rest(lab, pages):
     assert pages.errors == []
 
 
-@pytest.mark.parametrize("width", [390, 1200])
-def test_a_row_shows_its_item_as_one_line_of_text(lab, address, pages, width):
-    @hx.node(each="tickets")
-    def work(ticket):
-        return refund(len(ticket))
+@hx.tool(approve=True, edited=lambda result, arguments: result)
+def send_offer(amount: int, body: str):
+    return [amount, body]
 
-    start(lab, work, tickets=["Bed B16 looks dry", MARKUP + " and so on" * 50])
+
+@hx.node(each="tickets")
+def solve(ticket):
+    return str(refund(len(ticket)))
+
+
+def button(within, name):
+    return within.get_by_role("button", name=name, exact=True)
+
+
+@pytest.mark.parametrize("width", [390, 1200])
+def test_a_row_shows_its_age_and_the_fields_of_its_item_as_text(lab, address, pages, width):
+    text = MARKUP + " and so on" * 50
+    start(lab, solve, tickets={"T1": {"customer": "Ann", "text": text}})
     page = pages.open(address, viewport={"width": width, "height": 800})
-    lines = page.locator(".item-preview")
-    expect(lines).to_have_count(2, timeout=90_000)
-    short, long = (lines.filter(has_text=text).bounding_box() for text in ("Bed B16 looks dry", MARKUP))
-    assert long["height"] == short["height"]
-    assert long["x"] + long["width"] <= width
+    button(page, "Show all").click(timeout=90_000)
+    fields = page.get_by_role("group", name="Item").locator("span")
+    expect(fields).to_have_text(["customer Ann", f"text {text}"])
+    box = fields.last.bounding_box()
+    assert box["x"] + box["width"] <= width
+    expect(page.locator("[data-call] time")).to_contain_text("min")
+    button(page, "Edit").click()
+    page.get_by_text("edited=").wait_for()
+    assert pages.errors == []
+
+
+def test_waiting_calls_get_the_whole_width_and_all_ticks_only_those_in_sight(lab, address, pages):
+    start(lab, solve, tickets={f"T{number}": f"parcel {number} is late" for number in range(9)})
+    requests(lab, 9)
+    page = pages.open(address.replace("Decide", "Run"), viewport={"width": 1200, "height": 640})
+    page.get_by_label("Select all").check(timeout=90_000)
+    footer = page.locator(".card footer")
+    expect(footer).to_be_in_viewport(ratio=0.99)
+    assert footer.bounding_box()["width"] > 1000
+    ticked = page.locator("[data-call]:has(:checked)")
+    assert 0 < ticked.count() < 9
+    assert ticked.last.bounding_box()["y"] < footer.bounding_box()["y"]
+
+    last = page.locator("[data-call] .which").last.inner_text()
+    page.get_by_label("Filter the calls").fill(last)
+    page.get_by_label("Select all 1 shown").check()
+    button(page, "Approve 1 selected").click()
+    assert last not in [call.step.item for call in requests(lab, 8)]
+
+
+def test_the_buttons_stay_in_sight_where_the_host_cuts_a_card_off(lab, address, pages):
+    start(lab, solve, tickets=list("abcdefghi"))
+    requests(lab, 9)
+    page = pages.open(address)
+    page.get_by_text("9 times").wait_for(timeout=90_000)
+    page.locator(".hexdag-workbench").evaluate("host => host.style.cssText = 'height: 300px; overflow: auto'")
+    expect(button(page, "Reject")).to_be_in_viewport(ratio=1)
+
+
+def test_on_a_phone_a_long_draft_is_edited_in_place_and_outlasts_an_error(lab, address, pages):
+    draft = "Dear Ann,\n\n" + "We are sorry about the sofa.\n" * 40
+    run = start(lab, hx.NodeSpec("work", lambda draft: send_offer(900, draft)), draft=draft)
+    page = pages.open(address, **PHONE)
+    button(page, "Edit").click(timeout=90_000)
+    body = page.get_by_label("body")
+    expect(body).to_have_value(draft)
+    expect(button(page, "Approve with changes")).to_be_in_viewport()
+    assert body.evaluate("field => field.scrollHeight <= field.clientHeight")
+    body.press("Control+End")
+    body.press_sequentially("Regards")  # with the keys that approve and reject
+    page.get_by_label("amount").fill("half")
+    button(page, "Approve with changes").click()
+    expect(page.get_by_role("status")).to_contain_text("amount")
+    page.get_by_label("amount").fill("450")
+    button(page, "Approve with changes").click()
+    assert result(run) == [450, f"{draft}Regards"]
+
+    page.get_by_text("amount: 900 → 450").click()
+    button(page, "Conversation").click()
+    expect(page.locator(".talk del").first).to_have_text("900")
+    expect(page.get_by_role("alert")).to_have_count(0)
+    assert pages.errors == []
+
+
+def test_an_edit_is_not_lost_when_somebody_else_decides_first(lab, address, pages):
+    start(lab, hx.NodeSpec("work", lambda: send_offer(900, "Sorry")))
+    page = pages.open(address)
+    button(page, "Edit").click(timeout=90_000)
+    page.get_by_label("body").fill("We are very sorry")
+    page.locator("ins").first.wait_for()
+    request(lab).vote(ME, "reject")
+    expect(page.get_by_role("alert")).to_contain_text("We are very sorry")
+
+
+def test_a_late_vote_is_told_so_after_its_card_has_gone(lab, address, pages, monkeypatch):
+    run = start(lab, hx.NodeSpec("work", lambda: refund(7)))
+    vote = hx.Lab.vote
+
+    def vote_late(*args, **kwargs):
+        run.reload(hx.NodeSpec("work", lambda: 1), rerun=True)
+        result(run)
+        return vote(*args, **kwargs)
+
+    monkeypatch.setattr(hx.Lab, "vote", vote_late)
+    page = pages.open(address)
+    button(page, "Approve").click(timeout=90_000)
+    expect(page.get_by_role("alert")).to_contain_text("withdrawn", ignore_case=True)
+
+
+def test_one_answer_keeps_all_reworded_calls_but_not_one_with_another_amount(lab, address, pages):
+    def offers(word, amounts):
+        return hx.NodeSpec("work", lambda name: send_offer(amounts[name], f"We are {word} sorry"), each="names")
+
+    run = start(lab, offers("very", {"a": 5, "b": 5, "c": 5}), names=list("abc"))
+    for call in requests(lab, 3):
+        call.vote(ME, "approve")
+    before = result(run)
+    run.reload(offers("truly", {"a": 5, "b": 5, "c": 9}), rerun=True)
+    requests(lab, 3)
+    page = pages.open(address)
+    button(page, "All were done").click(timeout=90_000)
+    expect(page.locator(".card ins")).to_have_text(["9", "truly"])
+    page.get_by_text("This call differs from what was done").wait_for()
+    page.get_by_label("Select item 2").check()
+    button(page, "It was done").click()
+    assert result(run) == before
+    expect(page.get_by_text("Marked as done by dana")).to_have_count(3)
+
+
+def test_doubts_with_one_cause_share_a_card_whose_rows_can_differ(lab, address, pages, tmp_path):
+    run = start(lab, shipping, book=str(tmp_path / "book"), parcels={name: name for name in ("P1", "P2", "P3", "P4")})
+    requests(lab, 4)
+    page = pages.open(address)
+    expect(page.locator(".card h3")).to_contain_text("Were 4 calls of ship done?", timeout=90_000)
+    done, failed = (page.locator("[data-call]", has_text=name) for name in ("P1", "P2"))
+    button(done, "Answer this one").click()
+    done.get_by_label("Result").fill("5531")
+    button(done, "it was done").click()
+    page.get_by_text("For all 3").wait_for()
+    button(failed, "Answer this one").click()
+    button(failed, "it failed").click()
+    page.get_by_text("For all 2").wait_for()
+    button(page, "run it again").click()
+    assert result(run, "shipping") == {"P1": 5531, "P2": "failed", "P3": "shipped", "P4": "shipped"}
     assert pages.errors == []
