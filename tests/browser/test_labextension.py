@@ -218,6 +218,20 @@ if __name__ == "__main__":
 
 
 @pytest.mark.slow
+def test_a_call_is_corrected_in_the_side_bar(start: Start, home: Path, jupyterlab: Any, tmp_path: Path) -> None:
+    (tmp_path / "refunds.py").write_text(
+        REFUNDS.replace("approve=True", "approve=True, edited=lambda result, _: result")
+    )
+    lab = start(sys.executable, "refunds.py", **JupyterLab.variables(home))
+    side = side_bar(jupyterlab())
+    side.get_by_label("Select item 1").check(timeout=120_000)
+    side.locator("[data-call]", has_text="item 0").get_by_role("button", name="Edit").click()
+    side.locator("textarea").fill("7")
+    side.get_by_role("button", name="Approve with changes").click()
+    side.get_by_role("button", name="Approve 1 selected").click()
+    assert "ended [7, 2]" in lab.line("ended", 60)
+
+
 def test_calls_of_a_tool_share_a_card_in_the_side_bar(
     start: Start, home: Path, jupyterlab: Any, tmp_path: Path
 ) -> None:

@@ -6,8 +6,9 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
+from hexdag_lab.lab.notebook.live_options import apply_options
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start
+from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start, until
 from tests.tools.test_inbox import shipping
 
 from .conftest import PHONE, Serving
@@ -154,6 +155,32 @@ def test_waiting_calls_get_the_whole_width_and_all_ticks_only_those_in_sight(lab
     page.get_by_label("Select all 1 shown").check()
     button(page, "Approve 1 selected").click()
     assert last not in [call.step.item for call in requests(lab, 8)]
+
+
+def test_a_card_with_two_policies_says_for_which_rows_a_vote_is_advice(lab, pages, tmp_path):
+    @hx.node(each="orders")
+    def work(order, book):
+        if order == 10:
+            pass_gate(book)
+        return refund(order)
+
+    lab.add_agent(hx.HumanAgent("marie"))
+    book = str(tmp_path / "book")
+    run = start(lab, work, orders=list(range(11)), book=book)
+    requests(lab, 10)
+    apply_options(lab._connection, run.id, {"tool_policy": hx.HumanApproval()})
+    open_gate(book)
+    requests(lab, 11)
+    with closing(Serving(lab, {"t": "marie"})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Decide")
+        expect(page.get_by_text("advice only")).to_have_count(10, timeout=90_000)
+        expect(page.get_by_text("Your vote is advice")).to_have_count(0)
+        button(page, "Show 1 more").click()
+        page.get_by_label("Select item 0").check()
+        page.get_by_label("Select item 10").check()
+        page.get_by_text("counts for 1 of the selected calls, and is advice on 1").wait_for()
+        button(page, "Approve 2 selected").click()
+        assert [step.item for step in until(lambda: [step for step in run.actions if step.state == "done"])] == [10]
 
 
 def test_the_buttons_stay_in_sight_where_the_host_cuts_a_card_off(lab, address, pages):

@@ -33,8 +33,6 @@ def shipping(parcel, book):
     try:
         return ship(book, parcel)
     except TimeoutError:
-        raise
-    except Exception:
         return "failed"
 
 
@@ -58,6 +56,16 @@ def test_a_row_says_what_a_vote_will_do(lab, policy, is_advice, decides):
     call.vote("marie", "approve")
     assert bool(row["advice"]) == is_advice
     assert call.terminal == decides == (not row["status"]) == (not row["why_no_edit"])
+
+
+def test_the_cards_of_a_dry_run_say_so(lab, screen_of):
+    lab.add_agent(hx.Agent("scout"))
+    run = lab.start(hx.Dag.of(hx.question("ready", "Ready?")), run_id="draft", dry_run=True)
+    run.propose(run.dag.add_node(work), by="scout")
+    requests(lab, 2)
+    screen = screen_of(page="Decide")
+    page = until(lambda: screen.parts.get("decide"))
+    assert [card["run_label"] for card in page["cards"] + page["questions"]] == ["draft (dry run)"] * 2
 
 
 def test_a_row_has_injected_data_and_offers_no_secret_for_editing(lab):

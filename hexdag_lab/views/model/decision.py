@@ -14,6 +14,7 @@ from typing import Any
 from ...core.dag.cells import CELLS
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
+from ...core.machine.explain.dry_runs import marked
 from ...core.machine.explain.needed import as_seen_by, needed_for
 from ...core.machine.explain.title import title_of
 from ...core.machine.model_calls.expected import calls_text, expected_calls, money_left
@@ -53,6 +54,7 @@ def decision(
     data: CardData = {
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
         "run": state.run,
+        "run_label": marked(state.run, state.dry_run),
         "heading": heading(state, proposal),
         "by": wording.clean(proposal.byline, 80),
         "at": proposal.at,

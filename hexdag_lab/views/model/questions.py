@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.safe_text import visible
 from ...core.base.wording import duration
+from ...core.machine.explain.dry_runs import marked
 from ...core.machine.questions.questions import may_answer, text_for
 from ...core.machine.state import RunState
 from ...core.machine.steps.record import StepEntry
@@ -78,6 +79,7 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
     waiting: dict[str, list[StepEntry]] = {}
     for step, request in state.steps.waits.items():
         waiting.setdefault(request, []).append(state.steps.entries[step])
+    label = marked(state.run, state.dry_run)
     found = []
     for question in state.open_questions():
         card = question_card(state, question, viewer)
@@ -86,7 +88,7 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         if question.ask.cause and doubt["calls"]:
             key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
         barred = "" if card.may_answer else why
-        found.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred})
+        found.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred, "run_label": label})
     return found
 
 

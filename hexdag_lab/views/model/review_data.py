@@ -309,6 +309,7 @@ class CardData(Card):
     changes, if its study is of one. `cannot_read` names that study's agents if none of them reads a request."""
 
     run: str
+    run_label: str  # it also says if that is a dry run
     heading: str
     by: str
     at: float

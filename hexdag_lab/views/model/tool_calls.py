@@ -32,6 +32,7 @@ DECIDED_PAGE = 20  #: calls
 MAX_CARD_TEXT = 300_000  #: characters of arguments on a card; a row is whole, or waits for its turn
 MAX_NAME = 60
 MAX_REASON = 500
+APPROVED_EARLY = "Approved. It runs if its node, which is starting again, makes the same call."
 UNREADABLE = "You may not read the arguments of this call, so you cannot approve it. Leave it to a person."
 
 
@@ -201,6 +202,8 @@ def item_data(item: object) -> int | str | None:
 
 
 def _wait(state: RunState, proposal: Proposal, viewer: str, influence: Influence | None) -> str:
+    if proposal.state is ProposalState.APPROVED:
+        return APPROVED_EARLY
     needed = needed_for(state, proposal, viewer)
     if viewer not in needed.names:
         return f"Waits for {needed.words()}" if needed.names else ""
@@ -243,6 +246,8 @@ def has_objected(proposal: Proposal, viewer: str) -> bool:
 def _barred(state: RunState, proposal: Proposal, viewer: str) -> str:
     if not viewer:
         return NOT_SIGNED_IN.format("vote")
+    if proposal.state is ProposalState.APPROVED:
+        return "This call needs no more votes."
     if not may_vote(state, proposal, viewer):
         return f"You cannot vote, because {clean(viewer, MAX_NAME)} is not among the voters on this call."
     return "" if call_of(proposal).arguments else UNREADABLE

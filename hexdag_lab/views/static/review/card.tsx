@@ -5,6 +5,7 @@ import { useRef, useState } from "preact/hooks";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
+import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
@@ -54,11 +55,12 @@ const OfStudy = ({ card }: { card: CardData }) => (
 
 /** The buttons stay in sight from below the title. Until the end of the diff has been, they say that there is more. */
 function Whole({ card, deciding, open }: FormProps) {
+  const frame = useButtonsInSight();
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, card.routine || !card.source?.length);
   const readOn = () => end.current?.scrollIntoView({ block: "center" });
   return (
-    <article {...named(card)}>
+    <article ref={frame} {...named(card)}>
       <h3>{card.heading}</h3>
       <div class="under">
         <p class="dim about">
@@ -109,7 +111,7 @@ function Compact({ card, deciding, open }: FormProps) {
           <h3>{card.heading}</h3>
           <p class="dim">
             {card.by}
-            {card.reason && `: “${card.reason}”`} · {card.file || card.run} <Waits card={card} />
+            {card.reason && `: “${card.reason}”`} · {card.file || card.run_label} <Waits card={card} />
           </p>
           <Objective card={card} />
           <OfStudy card={card} />

@@ -12,7 +12,7 @@ import { useDecision } from "./notices.tsx";
 /** As views/model/questions.py makes it. `more` calls wait for it without a row. */
 export type Doubt = {
   id: string;
-  run: string;
+  run_label: string;
   node: string;
   options: string[];
   notes: string[];
@@ -62,10 +62,13 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
       <h3>
         {heading}{" "}
         <small class="dim">
-          {first.node} in {first.run}
+          {first.node} in {first.run_label}
         </small>
       </h3>
-      <p class="warn">{first.doubt}</p>
+      <p class="warn">
+        {total > 1 && "For each: "}
+        {first.doubt}
+      </p>
       {first.covers_all && <p class="dim">Your answer also covers later calls of {first.node} with this cause.</p>}
       <Notes texts={first.notes} tone="warn" />
       {[...new Set(rows.map(({ tool }) => tool))].map((tool) => {
@@ -86,7 +89,7 @@ export function DoubtCard({ all, acts }: { all: [Doubt, ...Doubt[]]; acts: Acts 
       ) : (
         total > calls.length && <p class="dim">{total - calls.length} more are not listed.</p>
       )}
-      {first.barred ? <Barred why={first.barred} /> : <Answers all={all} acts={acts} />}
+      {first.barred ? <Barred why={first.barred} /> : <Answers key={first.id} all={all} acts={acts} />}
     </article>
   );
 }

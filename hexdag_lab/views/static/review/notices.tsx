@@ -5,7 +5,11 @@ import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { CardActs } from "../pages/actions.d.ts";
 import { useAction } from "./hooks.ts";
 
-const Notices = createContext({ texts: [] as string[], add(_text: string) {}, clear() {} });
+const Notices = createContext<{ texts: string[]; add(text: string): void; clear(): void }>({
+  texts: [],
+  add() {},
+  clear() {},
+});
 
 export function WithNotices({ children }: { children: ComponentChildren }) {
   const [texts, setTexts] = useState<string[]>([]);

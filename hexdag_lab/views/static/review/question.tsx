@@ -64,7 +64,7 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
       <h3>{isShort ? asked.text : `A question from ${asked.node}`}</h3>
       {!isShort && <p>{asked.text}</p>}
       <p class="dim">
-        {asker} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"} · <Age at={asked.at} />
+        {asker} in {asked.run_label} asks {asked.to.join(", ") || "nobody in this run"} · <Age at={asked.at} />
         {asked.deadline !== null && (
           <b class="warn">
             {" "}

@@ -214,7 +214,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
       </div>
       <p class="dim">
         <b>{(card.file && authors) || card.by}</b> proposed this {ago(card.at)} for{" "}
-        <Link act={to({ page: "Run", run: card.run })}>{card.file || `${card.run} v${data.base}`}</Link>
+        <Link act={to({ page: "Run", run: card.run })}>{card.file || `${card.run_label} v${data.base}`}</Link>
         {study && !card.file && [" · study ", <Link act={to({ page: "Studies", study })}>{study}</Link>]}
         {data.colleague && card.may_vote && [" · you review it as ", <b>{data.colleague}</b>]}
         {countdown(card) && <b class="warn"> · {countdown(card)}</b>}

@@ -7,6 +7,19 @@ import { useSize } from "../review/hooks.ts";
 const PHONE = 600; // pixels
 const MIN_ZOOM = 0.85; // at which the second line of a node can be read
 
+type Parts = {
+  questions?: { calls: unknown[] }[];
+  pane?: { name: string; lines?: unknown[] };
+  run: { failures: unknown[] };
+};
+
+/** A table of calls does. Other cards stay beside the graph, unless an empty log would fill the page. */
+export function needsWholeWidth({ questions = [], pane, run }: Parts, open: { calls?: unknown }[], fitsBelow: boolean) {
+  if (questions.some(({ calls }) => calls.length) || open.some((card) => card.calls)) return true;
+  const hasEmptyLog = pane?.name === "Log" && !pane.lines?.length && !run.failures.length;
+  return open.length + questions.length > 0 && hasEmptyLog && fitsBelow;
+}
+
 export function useRunLayout(selected: string, isMap: boolean) {
   const frame = useRef<HTMLElement>(null);
   const width = useSize(frame)?.width || Infinity;

@@ -26,7 +26,7 @@ import { restoreSources, scrolledThrough } from "../review/sources.ts";
 import { followTheme } from "../review/theme.ts";
 import { Decisions, isOpen } from "../run/decisions.js";
 import { FinalResults } from "../run/final_results.tsx";
-import { useRunLayout } from "../run/layout.ts";
+import { needsWholeWidth, useRunLayout } from "../run/layout.ts";
 import { Pane } from "../run/pane.tsx";
 import { Strip } from "../run/strip.tsx";
 import { Studies } from "../study/studies.tsx";
@@ -160,7 +160,7 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map));
   const hasResult = !isWide && parts.final_results?.length > 0;
   const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
-  const hasInbox = !isDiscussed && (questions.length > 0 || decisions.some((card) => card.calls && isOpen(card)));
+  const hasInbox = !isDiscussed && needsWholeWidth(parts, decisions.filter(isOpen), outline.isSmall && !selected);
   const looks = ["run", hasInbox && "has-inbox", isDiscussed && "discussed", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
