@@ -315,7 +315,7 @@ def shoot_approval(browser: Browser) -> None:
     def refund(order: str, amount: int, reason: str) -> str:
         return f"Refunded ${amount} for {order}: {reason}"
 
-    @hx.node(each="tickets", concurrency=1)
+    @hx.node(each="tickets")
     def solve(ticket: dict[str, Any]) -> object:
         return refund(ticket["order"], ticket["amount"], ticket["reason"])
 
@@ -323,9 +323,9 @@ def shoot_approval(browser: Browser) -> None:
     tickets = {key: dict(zip(fields, values, strict=True)) for key, values in COMPLAINTS.items()}
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
         lab.start(hx.Dag.of(solve), {"tickets": tickets}, "desk")
-        page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1100, height=560)
+        page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1100, height=540)
         page.get_by_text(f"{len(tickets)} times").wait_for()
-        page.get_by_role("button", name="Edit").last.click()
+        page.locator("[data-call]", has_text="T114").get_by_role("button", name="Edit").click()
         page.get_by_label("amount").fill("450")
         page.get_by_label("Why you changed it").fill("The customer keeps the sofa.")
         shoot(page, "approval")
