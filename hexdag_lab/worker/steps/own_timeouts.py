@@ -61,7 +61,7 @@ def outlasting_timeouts(scope: StepScope) -> Iterator[None]:
     warn_of_questions(scope, has_timed_out=False)
 
 
-def _unanswered(calls: CallScope) -> list[StepTicket]:
+def _unanswered_questions(calls: CallScope) -> list[StepTicket]:
     return [ticket for ticket in calls.questions if ticket.has_request]
 
 
@@ -70,7 +70,7 @@ def _wait_for_answers(scope: StepScope) -> None:
     calls = scope.calls
     if calls is None or not calls.attempt.may_wait or not _goes_on(scope, calls):
         return
-    intents = [ticket.intent for ticket in _unanswered(calls)]
+    intents = [ticket.intent for ticket in _unanswered_questions(calls)]
     tickets = [scope.announce(kind="question", name=old.name, ask=old.ask, renews=old.id) for old in intents]
     is_answered = False
     for ticket in tickets:
@@ -91,7 +91,7 @@ def warn_of_questions(scope: StepScope, *, has_timed_out: bool) -> None:
     calls = scope.calls
     if calls is None or not calls.questions or not _goes_on(scope, calls):
         return
-    if _unanswered(calls) or (has_timed_out and _has_waited_long(calls)):
+    if _unanswered_questions(calls) or (has_timed_out and _has_waited_long(calls)):
         scope.attempt.warn_once(
             f"node {scope.attempt.task.node!r} gave up on a question or on the work around it. A timeout in its code, "
             f"such as asyncio.wait_for, also counts the time that a person takes to answer. {_LIMIT_THE_WORK}; "
