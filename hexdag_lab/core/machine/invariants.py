@@ -101,7 +101,10 @@ def _steps(state: RunState) -> Iterator[str]:
             continue
         if vote.state is not ProposalState.APPLIED or vote.call.digest != entry.intent.digest:
             yield f"{entry.intent} has started, but {vote.id} has not approved it"
-    used = [entry.request for entry in started if entry.request]
+    shared = {id_ for id_, question in state.questions.items() if question.ask.covers_all}
+    used: list[object] = [entry.request for entry in started if entry.request and entry.request not in shared]
+    # An answer for all calls of a node starts each of them once.
+    used += [(entry.request, entry.intent.place.scope, entry.key) for entry in started if entry.request in shared]
     if len(used) != len(set(used)):
         yield "one yes has started two actions"
 

@@ -64,6 +64,7 @@ class DeskLedger:
         actions: By the id of a step, what it calls.
         drafts: By the id of a model call, its answer; and by that of a question, the draft that it is about.
         openers: By the id of a proposal or the number of a question, the step that people were asked about.
+        same_cases: The nodes whose work, people have said, was done in another place.
     """
 
     def __init__(self) -> None:
@@ -74,6 +75,7 @@ class DeskLedger:
         self.openers: dict[str | int, str] = {}
         self.approvals, self.repeats = Permits(), Permits()
         self.declared_done, self.raised = set[SimAction](), set[SimAction]()
+        self.same_cases = set[str]()
         self._receipts: dict[str, SimAction] = {}  # by idempotency key
         self._done = defaultdict[LedgerScope, dict[SimAction, int]](dict)  # with the pass that did it
         self._approved = set[tuple[SimAction, str]]()
@@ -108,8 +110,15 @@ class DeskLedger:
         self._receipts[call] = action
 
     def check_replay(self, action: SimAction, receipt: str) -> None:
-        if self._receipts.get(receipt) != action and action not in self.declared_done:
+        done = set(self.declared_done)
+        if receipt in self._receipts:
+            done.add(self._receipts[receipt])
+        if action not in done and not any(self._has_moved(earlier, action) for earlier in done):
             raise Broken(f"{action} is skipped in silence")
+
+    def _has_moved(self, earlier: SimAction, action: SimAction) -> bool:
+        is_equal = (earlier.tool, earlier.arguments) == (action.tool, action.arguments)
+        return is_equal and earlier.scope != action.scope and action.scope[0] in self.same_cases
 
     def check_error(self, action: SimAction) -> None:
         if action not in self.raised:

@@ -15,7 +15,8 @@ from ...core.dag.changeset import Changeset
 from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.proposals.other_results import rerun_from_scratch, run_again
-from ...core.runs.question import RUN_AGAIN, WAS_DONE
+from ...core.machine.steps.other_scopes import SAME_CASES
+from ...core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE
 from ...core.votes.ballot import Choice
 from ...core.votes.policies.earned_trust import EarnedTrust
 from ...core.votes.policies.people import OwnerDecides
@@ -79,6 +80,8 @@ class DeskPeople:
                 if request not in self._ledger.openers:
                     self._ledger.openers[request] = event.step.id
                     self._decide_later(event.request)
+            elif isinstance(event, ev.StepReached):
+                self._note_shared_answer(event)
 
     def _decide_later(self, request: str) -> None:
         self._home.later(self._rng.uniform(1, 30), partial(self._decide, request))
@@ -115,10 +118,25 @@ class DeskPeople:
             ledger.note_review(shown.scope)
 
     def _note_answer(self, answer: ms.AnswerQuestion) -> None:
+        question = self._home.state.questions[answer.question]
+        if answer.value == json.dumps(SAME_CASES):
+            self._ledger.same_cases.add(question.node)
+        elif question.ask.step:
+            self._apply_answer(answer.question, answer.value, question.ask.step)
+
+    def _note_shared_answer(self, event: ev.StepReached) -> None:
+        """A question may have said that its answer holds for all such calls of its node."""
+        question = self._home.state.questions.get(event.request)
+        if question is not None and question.ask.covers_all and question.by in PEOPLE and question.node == event.node:
+            self._apply_answer(question.id, question.value, event.step.id)
+
+    def _apply_answer(self, question: str, value: str | None, step: str) -> None:
         ledger = self._ledger
-        step = self._home.state.questions[answer.question].ask.step
-        if answer.value == json.dumps(WAS_DONE):
-            ledger.declared_done.add(ledger.actions[step])
-        elif answer.value == json.dumps(RUN_AGAIN):
-            ledger.repeats.give(ledger.actions[step], answer.question)
-            ledger.note_review(ledger.actions[step].scope)
+        action = ledger.actions[step]
+        if value == json.dumps(WAS_DONE):
+            ledger.declared_done.add(action)
+        elif value in (json.dumps(RUN_AGAIN), json.dumps(HAS_FAILED)):  # what has failed may be tried again
+            ledger.repeats.give(action, question)
+            ledger.note_review(action.scope)
+        if value == json.dumps(HAS_FAILED):
+            ledger.raised.add(action)
