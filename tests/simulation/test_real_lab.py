@@ -1,0 +1,53 @@
+"""The law of actions in a real lab, whose workers the simulation of the core leaves out.
+
+A failure lists what the user did, below the call that plays it again.
+"""
+
+import pytest
+
+from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
+from tests.depth import either
+from tests.simulation.real_lab.bank import Outage
+from tests.simulation.real_lab.machine import Machine
+from tests.simulation.real_lab.oracle import Violation
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+
+MOVES = either(12, 25)
+
+
+@pytest.mark.parametrize("seed", range(either(16, 200)))
+def test_no_action_is_repeated_skipped_or_unapproved_and_no_request_is_dead(seed):
+    moves = Machine.draw(seed, MOVES)
+    try:
+        Machine.play(seed, moves)
+    except Violation as violation:
+        raise Machine.shrink(seed, moves, violation) from None
+
+
+@pytest.mark.parametrize("seed", range(either(1, 20)))
+def test_nor_on_dask(dask, seed):
+    Machine.play(seed, Machine.draw(seed, MOVES), pool=dask)
+
+
+class WithGatewayTimeout(Machine):
+    def start(self):
+        self.bank.outages["T0", "pay"] = Outage(504, books=True)
+        return super().start()
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "fault", "moves", "law"),
+    [
+        (StepEntry, "has_raised_in_doubt", False, ["decide_all"], "repeated"),
+        (ScopePass, "left_out", lambda *_: [], ["finish", "edit_prompt"], "repeated"),
+        (AnnouncedCall, "_has_code_of", lambda *_: True, ["edit_tool"], "not approved"),
+    ],
+)
+def test_the_oracle_notices_a_rule_that_is_switched_off(monkeypatch, owner, name, fault, moves, law):
+    monkeypatch.setattr(owner, name, fault)
+    monkeypatch.setattr(Machine, "VOTES", ("approve",))
+    with pytest.raises(Violation, match=f"^{law}"):
+        WithGatewayTimeout.play(0, [(move, 0) for move in moves])
