@@ -1162,6 +1162,7 @@ export interface CardData {
   thread: string[];
   since: string[];
   run: string;
+  run_label: string;
   heading: string;
   by: string;
   at: number;
@@ -1484,6 +1485,7 @@ export interface ToolCallsData {
  *     advice: Says so if the viewer's vote cannot decide it.
  *     is_repeat: Whether it takes the vote "it was done".
  *     why_no_edit: Why the viewer cannot correct it.
+ *     tells_model: Whether a correction adds a sentence to its result.
  */
 export interface ToolCallRow {
   id: string;
@@ -1502,6 +1504,7 @@ export interface ToolCallRow {
   advice: string;
   is_repeat: boolean;
   why_no_edit: string;
+  tells_model: boolean;
 }
 /**
  * A field of an item, or of injected data. A value without fields has no `name`.
@@ -2060,6 +2063,7 @@ export interface RewindData {
  * Attributes:
  *     images: `data:` URLs. A page loads no other.
  *     omitted: The number of characters that its texts lack.
+ *     changes: For each argument that did not run as proposed, its name, that value and the real one.
  *     done_at: When an action has run, in unix seconds.
  *     rewind: Whether the viewer may rewind to it, and whether also with another result.
  *     vote: A call that waits for a decision. `question` is an open one, as its card has it.
@@ -2079,6 +2083,8 @@ export interface TurnData {
   step_id: string;
   depth: number;
   omitted: number;
+  changes?: [string, string, string][];
+  injected?: FieldData[];
   done_at?: number;
   rewind?: "afresh" | "edit";
   vote?: ToolCallRow;
