@@ -27,7 +27,9 @@ def why_invalid(state: RunState, proposal: Proposal, m: ms.CastBallot) -> Refuse
         return Refused('only "it was done" can be said for all calls', rule="for-all", fix="vote on each call")
     if m.arguments:
         refused = why_not_editable(state, proposal, m.by)
-        return refused or (proposal.call and why_unfit(proposal.call, m.arguments))
+        if refused or proposal.call is None:
+            return refused
+        return why_unfit(proposal.call, m.arguments)
     if m.for_all:
         return why_not_for_all(state, proposal, m.by)
     return _why_not_done(proposal) if m.choice is Choice.WAS_DONE else None

@@ -31,7 +31,8 @@ def match_earlier(current: ScopePass, intent: StepIntent, left_out: list[StepEnt
         alike = [name for name in new if name in old and is_same_but_for_prose(old[name], new[name])]
         is_free = not current.owns(entry) and entry.id not in offered
         shared_words = set(entry.arguments.split()) & set(intent.arguments.split())
-        return entry.intent.subject == intent.subject, len(alike), is_free, not entry.is_superseded, len(shared_words)
+        is_same_case = entry.intent.subject == intent.subject
+        return is_same_case, len(alike), is_free, entry.has_result, not entry.is_superseded, len(shared_words)
 
     best = max(candidates, key=likeness)
     return EarlierCall(best.id, best.arguments, _is_reworded(current, best, intent) and best.id not in offered)
@@ -67,7 +68,8 @@ def _is_reworded(current: ScopePass, entry: StepEntry, intent: StepIntent) -> bo
     """Whether a call can get an action's result without being read."""
     if current.owns(entry) or not entry.has_result or entry.stamp.cleanups != current.scope.stamp.cleanups:
         return False
-    if entry.intent.subject != intent.subject or entry.intent.is_cut:
+    # In a keyed item, injected data makes no call new: it may be the reworded conversation.
+    if entry.intent.is_cut or (entry.intent.subject != intent.subject and not intent.is_keyed):
         return False
     if entry.intent.arguments == intent.arguments:  # they differ behind a mask
         return False
