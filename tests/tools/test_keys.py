@@ -153,3 +153,18 @@ def test_records_whose_numbers_have_become_floats_can_be_the_same_cases(lab, boo
     result(run := start(lab, work, book=book, rows=[{"amount": 1}]))
     change(run, "work", rows=[{"amount": 1.0}, {"amount": 3.5}])[0].answer(ME, "same cases")
     assert (run.wait_for_inbox(PATIENCE), lines(book)) == ([], ["1", "3.5"])
+
+
+def test_a_request_below_names_the_renamed_key(lab, book):
+    @hx.node(each="owed")
+    def checked(amount):
+        return amount
+
+    @hx.node(each="checked")
+    def work(amount, book):
+        return refund(book, amount)
+
+    run = start(lab, checked, work, book=book, owed={"a": 1, "b": 90})
+    run.wait_for_inbox(PATIENCE)
+    change(run, "checked", owed={"x": 1, "y": 90})[-1].answer(ME, "same cases")
+    assert ([call.step.item for call in run.wait_for_inbox(PATIENCE)], lines(book)) == (["y"], ["1"])

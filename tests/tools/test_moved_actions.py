@@ -107,17 +107,18 @@ def test_nodes_that_make_equal_calls_by_design_are_not_stopped(lab, book, people
     assert (run.wait_for_inbox(PATIENCE), len(lines(book))) == ([], 9)
 
 
-def test_a_moved_call_that_a_model_words_anew_needs_a_vote(lab, book, model):
+@pytest.mark.parametrize(("old", "new"), [("one", "two"), ("two", "one")])
+def test_a_moved_call_that_a_model_words_anew_needs_a_vote(lab, book, model, old, new):
     def write(who, book, url, acts):
         if acts:
             pay(book, chat(url, who))
         return who
 
-    one = hx.NodeSpec("one", write, each="people", params={"acts": True})
-    two = hx.NodeSpec("two", write, each="one", params={"acts": False})
+    one = hx.NodeSpec("one", write, each="people", params={"acts": old == "one"})
+    two = hx.NodeSpec("two", write, each="one", params={"acts": old == "two"})
     result(run := start(lab, one, two, book=book, url=model.url, people={"T1": "ann"}), "two")
-    change(run, "one", acts=False)
-    change(run, "two", acts=True)[0].answer(ME, "same cases")
+    change(run, old, acts=False)
+    change(run, new, acts=True)[0].answer(ME, "same cases")
     run.wait_for_inbox(PATIENCE)[0].vote(ME, "it was done")
     result(run, "two")
     assert lines(book) == ["draft 1"]

@@ -28,7 +28,7 @@ class Renames(NamedTuple):
     pairs: dict[str, str]
 
 
-def name_items(source: ItemSource, ids: ContentIds, known: Container[str], scopes: Mapping[str, str]) -> list[MapItem]:
+def name_items(source: ItemSource, ids: ContentIds, known: Collection[str], scopes: Mapping[str, str]) -> list[MapItem]:
     """Return the items. `known` has the scopes of earlier ones, and `scopes` those of renamed keys."""
     item_ids = ids.of_items(source.comparable_values())
     if source.is_table and known:  # releases 0.6 and 0.7 have named a row with the types of its columns

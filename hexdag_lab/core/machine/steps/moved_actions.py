@@ -60,13 +60,26 @@ def _has_moved_from(current: ScopePass, intent: StepIntent, node: str) -> bool:
         elif entry.key == intent.key:
             has_moved = _is_dropped(state, entry) or _is_added_since(current, entry)
         else:  # a model words it anew in its new node
-            has_moved = _is_dropped(state, entry) and _is_added_since(current, entry)
+            has_moved = _may_be_reworded(current, entry)
         if has_moved:
             return True
     if equal is None or are_both_keyed(equal.intent, intent):
         return False
     is_usual_here = state.steps.equal_action(current.node, intent.key) is not None
     return not is_usual_here and _is_added_since(current, equal)
+
+
+def _may_be_reworded(current: ScopePass, entry: StepEntry) -> bool:
+    state = current.state
+    if not _is_added_since(current, entry):
+        return False
+    if _is_dropped(state, entry):
+        return True
+    if any(own.intent.name == entry.intent.name for own in current.left_out()):  # it needs a vote as it is
+        return False
+    # An edited node below has yet to show whether it still makes the call.
+    is_unfinished = state.nodes[entry.node].state is not NodeState.SUCCEEDED
+    return is_unfinished and _outermost(state, entry).stamp.code != code_of(state, entry.node)
 
 
 def _outermost(state: RunState, entry: StepEntry) -> StepEntry:

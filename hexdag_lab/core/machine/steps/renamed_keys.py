@@ -13,7 +13,7 @@ from ...base.wording import counted
 from ...runs.question import Ask
 from ...runs.steps import StepGrant, is_keyed_scope
 from .. import events as ev
-from .announced import PARK, AnnouncedStep
+from .announced import PARK, AnnouncedStep, drop, is_decided
 from .earlier import later_stages
 from .other_scopes import SAME_CASES, answer_to, ask_whether_new, item_names
 
@@ -59,3 +59,13 @@ class AnnouncedKey(AnnouncedStep):
                     scopes += [(keys.get(new, new), old), (keys.get(old, old), new)]
             if scopes:
                 self.step.emit(ev.KeysRenamed, node=node, version=state.version, scopes=tuple(scopes), by=by)
+                self._drop_old_requests(node)
+
+    def _drop_old_requests(self, node: str) -> None:
+        """They name keys that are gone. Their items will ask again."""
+        state = self.step.state
+        renamed = {old for _, old in self.intent.renames}
+        waiting = (entry for entry in state.steps.waiting_in(node) if entry.intent.place.root in renamed)
+        undecided = (entry for entry in waiting if not is_decided(state, entry.request))
+        unapproved = [entry for entry in undecided if entry.request not in state.approved]
+        drop(self.step, node, unapproved, "its item was renamed, and asks again")
