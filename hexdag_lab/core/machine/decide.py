@@ -27,6 +27,7 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
+from .queues import commands
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
@@ -130,6 +131,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
         tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
         known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal, dry_run=m.dry_run,
+        queue=m.queue,
     )  # fmt: skip
     inherit(step, m.inherited)
     if not m.is_fork or step.state.lacks_plan:
@@ -269,6 +271,10 @@ def _dispatch(step: Step, m: ms.Dispatch) -> None:
 
 _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StartRun: _start,
+    ms.SetQueueTerms: commands.set_terms,
+    ms.AddCases: commands.add,
+    ms.RetryCases: commands.retry,
+    ms.CancelCases: commands.cancel,
     ms.Join: _join,
     ms.Leave: _leave,
     ms.Attach: _attach,

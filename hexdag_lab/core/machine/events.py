@@ -17,6 +17,7 @@ from ..dag.dag import Dag
 from ..proposals.proposal import Check, Effect, Judgement, Proposal
 from ..runs.agent_calls import Call
 from ..runs.budget import Budget
+from ..runs.cases import QueueTerms
 from ..runs.dry_run import DryRun
 from ..runs.files import Files
 from ..runs.items import ItemReport
@@ -48,6 +49,15 @@ from .model_calls.events import SpendingAllowed as SpendingAllowed
 from .model_calls.events import SpendingExpected as SpendingExpected
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
+from .queues.events import CaseEnded as CaseEnded
+from .queues.events import CaseRetried as CaseRetried
+from .queues.events import CasesAdded as CasesAdded
+from .queues.events import CasesLeased as CasesLeased
+from .queues.events import CasesMoved as CasesMoved
+from .queues.events import LoadDue as LoadDue
+from .queues.events import QueueTermsSet as QueueTermsSet
+from .queues.events import StageEnded as StageEnded
+from .queues.events import WalkerChanged as WalkerChanged
 from .steps.events import ActionAdopted as ActionAdopted
 from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
@@ -100,6 +110,7 @@ class RunStarted(Event):
         defined_in: The path of the script, module or notebook that defines its graph; empty if it is not known.
         earlier_actions: The digests of the latest actions of earlier runs, each with its run.
         dry_run: None for a real run.
+        queue: None unless the run is a queue.
     """
 
     run: str
@@ -123,6 +134,7 @@ class RunStarted(Event):
     earlier_actions: FrozenDict[str] = FrozenDict()
     goal: str = ""
     dry_run: DryRun | None = None
+    queue: QueueTerms | None = None
 
 
 @record
@@ -955,6 +967,8 @@ AnyEvent = (
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced
+    | CaseEnded | CaseRetried | CasesAdded | CasesLeased | CasesMoved
+    | LoadDue | QueueTermsSet | StageEnded | WalkerChanged
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
@@ -964,6 +978,7 @@ UNHOOKED = (
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced, ToolPolicySet,
+    CaseRetried, CasesAdded, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

@@ -46,6 +46,8 @@ from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
+from .queues.evolve_queue import QUEUES
+from .queues.state import QueueState
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
 from .steps.evolve_cases import CASES
@@ -116,7 +118,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
         defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
-        discussion=Discussion(e.goal), dry_run=e.dry_run,
+        discussion=Discussion(e.goal), dry_run=e.dry_run, queue=e.queue and QueueState(e.queue, e.fence),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)
@@ -511,6 +513,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     **CALLS,
     **STEPS,
     **CASES,
+    **QUEUES,
     **HOLDS,
     **TURNS,
     **PROPOSALS,

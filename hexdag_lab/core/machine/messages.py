@@ -18,6 +18,7 @@ from ..evidence.fix_summary import FixSummary
 from ..proposals.steer import Steer
 from ..runs.agent_calls import Call
 from ..runs.budget import Budget
+from ..runs.cases import NewCase, QueueTerms
 from ..runs.change_summary import ChangeSummary
 from ..runs.dry_run import DryRun
 from ..runs.early_stop import FirstFoldResult
@@ -90,6 +91,36 @@ class StartRun(_Sent):
     goal: str = ""
     is_fork: bool = False
     dry_run: DryRun | None = None
+    queue: QueueTerms | None = None
+
+
+@record
+class SetQueueTerms(_Order):
+    """Give a queue other options."""
+
+    terms: QueueTerms
+
+
+@record
+class AddCases(_Order):
+    """Offer cases to a queue, as many as fit into a row of the journal. The answer lists the new keys."""
+
+    cases: tuple[NewCase, ...]
+    done: bool = False
+
+
+@record
+class RetryCases(_Order):
+    """Move failed cases to the newest version; with None, all of them. The answer lists their keys."""
+
+    keys: tuple[str, ...] | None = None
+
+
+@record
+class CancelCases(_Order):
+    """End open or failed cases. The answer lists their keys."""
+
+    keys: tuple[str, ...]
 
 
 @record
@@ -797,7 +828,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | SetToolPolicy
+    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
@@ -811,5 +842,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
-    CountUses, SetToolPolicy,
+    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases,
 )  # fmt: skip

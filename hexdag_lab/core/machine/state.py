@@ -32,6 +32,7 @@ from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.trust import Trust
 from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger
+from .queues.state import QueueState
 from .steps.record import StepRecord
 from .studies.state import StudyState
 from .trials.record import TrialRecord
@@ -158,6 +159,7 @@ class RunState(NamedTuple):
     ledger       its calls of language models;  steps  what its scopes have done, and what they wait for
     discussion   its goal, and what agents were asked and have answered
     dry_run      makes this a run that only lists its actions
+    queue        makes this a queue, and has its cases
     """
 
     run: str = ""
@@ -225,6 +227,7 @@ class RunState(NamedTuple):
     trial_records: FrozenDict[TrialRecord] = FrozenDict()
     discussion: Discussion = Discussion()
     dry_run: DryRun | None = None
+    queue: QueueState | None = None
 
     @property
     def started(self) -> bool:

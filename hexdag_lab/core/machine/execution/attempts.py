@@ -29,6 +29,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask, resume
+from ..queues.table import is_stage
 from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
@@ -150,7 +151,7 @@ def _may_go(state: RunState, name: str, last_wave: int | None) -> bool:
     rec = state.nodes.get(name)
     if rec is None or rec.submitted or rec.unsent or rec.due is not None:
         return False
-    if rec.state not in (NodeState.WAITING, NodeState.READY):
+    if rec.state not in (NodeState.WAITING, NodeState.READY) or is_stage(state, name):
         return False
     spec = state.dag.entries[name].spec
     if rec.unmet and (not state.lookahead or _is_gate(state, spec) or _hangs_on_doubt(state, name)):
@@ -201,7 +202,8 @@ def task_of(state: RunState, name: str) -> Task:
         run=state.run, node=name, fence=rec.fence, attempt=rec.started + 1, version=state.version,
         sees=rec.sees or state.version, code=spec.blob or "",
         params=spec.data, inputs=(*_given(state, name), *_from_upstream(state, entry)),
-        requires=frozenset(spec.requires), durable=spec.durable, priority=state.ranks[name],
+        requires=frozenset(spec.requires), priority=state.ranks.get(name, 0),
+        durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
         each=each, timeout=None if each else spec.timeout,
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
@@ -334,7 +336,7 @@ def _given(state: RunState, name: str) -> list[Input]:
 def _complete(state: RunState) -> bool:
     if state.left or state.open or state.holds or not state.started or state.status is not RunStatus.RUNNING:
         return False
-    if state.is_trying or state.discussion.open:
+    if state.is_trying or state.discussion.open or state.queue is not None:
         return False
     return all(upto >= state.hookable for upto in state.hooks.values())
 

@@ -1,0 +1,102 @@
+"""Decides what people ask of a queue: to add, retry or cancel cases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...base.errors import Refused
+from ...runs.cases import Case, CaseState, NewCase
+from ...runs.run import Failure
+from .. import events as ev
+from .. import messages as ms
+from ..proposals.proposals import may_steer
+from ..state import RunState
+from ..step import Step
+from ..steps.announced import drop
+from .retries import plan_retry
+from .table import queue_of, waiting_steps
+
+
+def _refusal(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
+    if state.queue is None:
+        return Refused(f"{state.run} is a run, not a queue", rule="queue", fix="make one with lab.queue(name, dag)")
+    if state.resting:
+        return Refused(f"queue {state.run} has ended", rule="queue", fix="make another with lab.queue(name, dag)")
+    for key in keys:
+        if state.queue.case(key) is None:
+            return Refused(f"queue {state.run} has no case {key!r}", rule="unknown-case", fix="see its .cases")
+    return may_steer(state, by)
+
+
+def set_terms(step: Step, m: ms.SetQueueTerms) -> None:
+    if (refused := _refusal(step.state, m.by)) is not None:
+        return step.reply(refused)
+    terms = queue_of(step.state).terms
+    if m.terms.source != terms.source:
+        text = f"the cases of queue {step.state.run} come from {terms.source!r}, and that cannot change"
+        return step.reply(Refused(text, rule="queue", fix="keep that name, or make another queue"))
+    if m.terms != terms:
+        step.emit(ev.QueueTermsSet, terms=m.terms, by=m.by)
+    return step.reply(True)
+
+
+def add(step: Step, m: ms.AddCases) -> None:
+    step.reply(_refusal(step.state, m.by) or add_cases(step, m.cases, m.by, done=m.done))
+
+
+def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = False) -> list[str]:
+    """Journal what is new about some cases, in one event. Return the new keys."""
+    queue = queue_of(step.state)
+    new, taken, changed = [], [], []
+    for key, case in {case.key: case for case in offered}.items():
+        known = queue.case(key)
+        if known is None:
+            new.append(key)
+            taken.append(case)
+        elif known.state == "waiting" and not known.leases:
+            if done or known.digest != case.digest:
+                taken.append(case)
+        elif known.digest != case.digest and not known.has_changed:
+            changed.append(key)
+    if taken or changed:
+        step.emit(ev.CasesAdded, cases=tuple(taken), by=by, changed=tuple(changed), done=done)
+    return new
+
+
+def retry(step: Step, m: ms.RetryCases) -> None:
+    if (refused := _refusal(step.state, m.by, m.keys or ())) is not None:
+        return step.reply(refused)
+    queue = queue_of(step.state)
+    if m.keys is None:
+        cases = [case for case in queue.cases.values() if case.state == "failed"]
+    else:
+        cases = list(filter(None, map(queue.case, set(m.keys))))
+    cases.sort(key=lambda case: case.number)
+    for case in cases:
+        if case.state != "failed":
+            text = f"case {case.key!r} is {case.state}, and only a failed case can be retried"
+            return step.reply(Refused(text, rule="case-state", fix="to handle it once more, add it under a new key"))
+    for case in cases:
+        keeps, replays = plan_retry(step.state, case)
+        step.emit(ev.CaseRetried, key=case.key, by=m.by, keeps=keeps, replays=replays)
+    return step.reply([case.key for case in cases])
+
+
+def cancel(step: Step, m: ms.CancelCases) -> None:
+    if (refused := _refusal(step.state, m.by, m.keys)) is not None:
+        return step.reply(refused)
+    cases = filter(None, map(queue_of(step.state).cases.get, dict.fromkeys(m.keys)))
+    unfinished = [case for case in cases if case.is_open or case.state == "failed"]
+    for case in unfinished:
+        end_case(step, case, "cancelled", failure=case.failure, by=m.by)
+    return step.reply([case.key for case in unfinished])
+
+
+def end_case(step: Step, case: Case, state: CaseState, *, failure: Failure | None = None, by: str = "") -> None:
+    """End a case, and withdraw its requests. Its walker lets a running action finish, and starts no further step."""
+    drop_requests(step, case, f"{by} has cancelled its case" if by else "its case has ended without it")
+    step.emit(ev.CaseEnded, key=case.key, version=case.version, state=state, stage=case.stage, failure=failure, by=by)
+
+
+def drop_requests(step: Step, case: Case, why: str) -> None:
+    drop(step, case.stage, waiting_steps(step.state, case), why)

@@ -1,0 +1,106 @@
+"""The events about the cases of a queue."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from ...base.codec import record
+from ...runs.cases import CaseState, NewCase, QueueTerms, StageResult
+from ...runs.run import Failure
+from ..event import Event
+
+WalkerChange = Literal["submitted", "started", "loaded", "closing", "ended", "no_room", "lost", "unfit"]
+"""The last four end a walker. After "no_room" and "unfit", no other follows for a while."""
+
+
+@record
+class QueueTermsSet(Event):
+    """A queue has other options."""
+
+    terms: QueueTerms
+    by: str
+
+
+@record
+class CasesAdded(Event):
+    """Cases have arrived.
+
+    Attributes:
+        cases: The new ones, and known ones that have not begun and take another value.
+        changed: The keys that were offered with another value after they had begun.
+        done: Whether they were handled before, and do not run.
+    """
+
+    cases: tuple[NewCase, ...]
+    by: str
+    changed: tuple[str, ...] = ()
+    done: bool = False
+
+
+@record
+class WalkerChanged(Event):
+    """A task that runs the cases of a version was submitted, has started or has ended."""
+
+    fence: int
+    version: int
+    change: WalkerChange
+    worker: str = ""
+    at_once: int = 0
+    failure: Failure | None = None
+
+
+@record
+class LoadDue(Event):
+    """The workers that could not load a version may try again."""
+
+    version: int
+
+
+@record
+class CasesLeased(Event):
+    """A walker has got some cases. Those without a version take its own."""
+
+    keys: tuple[str, ...]
+    fence: int
+    version: int
+
+
+@record
+class CasesMoved(Event):
+    """Open cases have another state. If they are `returned`, their walker no longer holds them."""
+
+    keys: tuple[str, ...]
+    state: CaseState
+    returned: bool = False
+
+
+@record
+class StageEnded(Event):
+    """A case has passed the stage `node`."""
+
+    key: str
+    node: str
+    version: int
+    result: StageResult
+
+
+@record
+class CaseEnded(Event):
+    """A case of a queue is "done", has "failed" in a `stage`, or was "cancelled" `by` somebody."""
+
+    key: str
+    version: int
+    state: CaseState
+    stage: str = ""
+    failure: Failure | None = None
+    by: str = ""
+
+
+@record
+class CaseRetried(Event):
+    """A failed case waits for the newest version. It `keeps` the results of some stages. See `Case.replays`."""
+
+    key: str
+    by: str
+    keeps: tuple[str, ...] = ()
+    replays: tuple[tuple[str, str], ...] = ()

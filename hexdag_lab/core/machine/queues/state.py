@@ -1,0 +1,151 @@
+"""`QueueState`: the part of a run's state that has its cases."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from ...base.frozen import FrozenDict
+from ...base.persistent.heap import Heap, pop, push
+from ...base.persistent.overlay import Overlay
+from ...base.persistent.packed import PackedMap
+from ...base.speedups import wide
+from ...runs.cases import Case, CaseState, QueueTerms
+from ...runs.run import Failure
+
+KEYS_PER_PAGE = 1024
+
+
+class Walker(NamedTuple):
+    """A walker in the pool.
+
+    Attributes:
+        worker: Empty until it has started.
+        cases: The keys of those that it holds. `running` has those of them that take a place.
+        at_once: As in its reports; 0 until it has loaded its code.
+    """
+
+    fence: int
+    version: int
+    submitted_at: float
+    worker: str = ""
+    cases: frozenset[str] = frozenset()
+    running: frozenset[str] = frozenset()
+    at_once: int = 0
+    is_closing: bool = False
+
+
+class LoadFailure(NamedTuple):
+    """Why some workers cannot run a version, how often that was tried, and when they try again."""
+
+    failure: Failure
+    workers: frozenset[str]
+    tries: int
+    due: float | None
+
+
+@wide
+class QueueState(NamedTuple):
+    """All cases of a queue.
+
+    Attributes:
+        cases: The whole rows, by key. `archived` has the small rows of the others.
+        arrivals: All keys in the order of their numbers, in pages.
+        counts: See `count`.
+        changed: How many cases are flagged with `has_changed`.
+        fresh: The waiting cases without a version, by number. Only its first entry is sure to hold.
+        resumed: The waiting cases that have a version.
+        walkers: By their fences, as text.
+        unloadable: By version, as text.
+        full_at: When the pool last had no room for a further walker.
+    """
+
+    terms: QueueTerms
+    last_fence: int = 0
+    cases: Overlay[Case] = Overlay({})
+    archived: PackedMap[Case] = PackedMap()
+    arrivals: tuple[tuple[str, ...], ...] = ((),)
+    counts: FrozenDict[int] = FrozenDict()
+    changed: int = 0
+    fresh: Heap = None
+    resumed: frozenset[str] = frozenset()
+    walkers: FrozenDict[Walker] = FrozenDict()
+    unloadable: FrozenDict[LoadFailure] = FrozenDict()
+    full_at: float | None = None
+
+    @property
+    def total(self) -> int:
+        return (len(self.arrivals) - 1) * KEYS_PER_PAGE + len(self.arrivals[-1])
+
+    def case(self, key: str) -> Case | None:
+        return self.cases.get(key) or self.archived.get(key)
+
+    def key_at(self, number: int) -> str:
+        page, place = divmod(number, KEYS_PER_PAGE)
+        return self.arrivals[page][place]
+
+    def count(self, state: CaseState, stage: str = "") -> int:
+        """Count the cases in a state, or those of them in a stage. A stage has "done" those that it has a value for."""
+        return self.counts.get(f"{state} {stage}", 0)
+
+    def fresh_cases(self) -> Iterator[Case]:
+        """Yield the waiting cases without a version, the oldest first."""
+        heap, last = self.fresh, None
+        while heap is not None:
+            key, heap = pop(heap)
+            if key != last and _is_fresh(self.cases.get(key)):
+                yield self.cases[key]
+            last = key
+
+    def with_walker(self, walker: Walker) -> QueueState:
+        return self._replace(walkers=self.walkers.updated({str(walker.fence): walker}))
+
+    def with_arrivals(self, keys: Iterable[str]) -> QueueState:
+        last = (*self.arrivals[-1], *keys)
+        pages = (last[start : start + KEYS_PER_PAGE] for start in range(0, len(last) + 1, KEYS_PER_PAGE))
+        return self._replace(arrivals=(*self.arrivals[:-1], *pages))
+
+    def with_cases(self, cases: Iterable[Case]) -> QueueState:
+        """Return the table with new or changed rows, and with its counts and lists up to date."""
+        rows = {case.key: case for case in cases}
+        queue, counts, fresh = self, Counter(dict(self.counts.items())), []
+        for key, case in rows.items():
+            old = self.cases.get(key)
+            counts.update(_counted_as(case))
+            if old is not None:
+                counts.subtract(_counted_as(old))
+                queue = queue._with_holder(old, case)
+            if _is_fresh(case) and not _is_fresh(old):
+                fresh.append(((case.number,), key))
+        table, heap = self.cases.update(rows), push(self.fresh, fresh)
+        while heap is not None and not _is_fresh(table.get(heap.first[1])):
+            _, heap = pop(heap)
+        resumed = self.resumed.difference(rows)
+        resumed = resumed.union(key for key, case in rows.items() if case.state == "waiting" and case.version)
+        return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, resumed=resumed)
+
+    def _with_holder(self, old: Case, new: Case) -> QueueState:
+        """A case never goes straight from one walker to another."""
+        walker = self.walkers.get(str(old.walker or new.walker))
+        if walker is None or (old.walker, old.state) == (new.walker, new.state):
+            return self
+        cases, running = walker.cases - {new.key}, walker.running - {new.key}
+        if new.walker:
+            cases |= {new.key}
+        if new.state == "running":
+            running |= {new.key}
+        return self.with_walker(walker._replace(cases=cases, running=running))
+
+
+def _is_fresh(case: Case | None) -> bool:
+    return case is not None and case.state == "waiting" and not case.version
+
+
+def _counted_as(case: Case) -> Iterator[str]:
+    yield f"{case.state} "
+    if case.stage:
+        yield f"{case.state} {case.stage}"
+    for stage, result in case.results.items():
+        if result.value is not None:
+            yield f"done {stage}"

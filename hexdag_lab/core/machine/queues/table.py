@@ -1,0 +1,54 @@
+"""Looks up the cases of a run, and their graphs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ...dag.stages import QueueGraph, split_graph
+from ...runs.cases import Case
+from ...runs.run import NodeRecord
+from ...runs.steps import StepPlace
+from ..state import RunState
+from ..steps.record import StepEntry
+from .state import QueueState
+
+
+def queue_of(state: RunState) -> QueueState:
+    assert state.queue is not None
+    return state.queue
+
+
+def graph_of(state: RunState, version: int = 0) -> QueueGraph:
+    """Return the parts of a version; with 0, of the newest."""
+    return split_graph(state.versions[version - 1].dag, queue_of(state).terms.source)
+
+
+def is_stage(state: RunState, node: str) -> bool:
+    return state.queue is not None and node in graph_of(state).stages
+
+
+def records_of(state: RunState, version: int) -> Mapping[str, NodeRecord]:
+    """Return the records with the shared results that the cases of a version get."""
+    return state.nodes if version == state.version else state.versions[version - 1].nodes
+
+
+def leased_case(state: RunState, place: StepPlace) -> Case | None:
+    """Return the case of a pass, if the lease of that pass still counts."""
+    case = queue_of(state).cases.get(place.item)
+    if case is None or not case.walker or case.leases != place.lease:
+        return None
+    return case
+
+
+def version_at(state: RunState, place: StepPlace | None) -> int:
+    """Return the version under which a step is recorded, in any run."""
+    if place is None or not place.stage:
+        return state.version
+    case = queue_of(state).case(place.item)
+    if case is None or not case.version:
+        return state.version
+    return case.version
+
+
+def waiting_steps(state: RunState, case: Case) -> list[StepEntry]:
+    return [state.steps.entries[id_] for id_ in case.steps if id_ in state.steps.waits]

@@ -1,0 +1,152 @@
+"""The cases of a queue: what is added, what a worker is told and reports, and what the run keeps.
+
+A *stage* is a node that depends on the cases. A *walker* is a task of the pool that takes cases of one version through
+their stages. The core *leases* cases to it, and only the latest lease of a case counts.
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import Literal, NamedTuple
+
+from ..base.codec import record
+from ..base.field_types import check_nested
+from ..base.frozen import FrozenDict
+from ..base.speedups import wide
+from .run import Failure
+from .value import Kept
+
+WALKER = "(cases)"  #: stands for the node in a walker's task and reports; no node can have this name
+
+CaseState = Literal["waiting", "running", "asking", "done", "failed", "cancelled"]
+OPEN_STATES = ("waiting", "running", "asking")
+
+
+@record
+class QueueTerms:
+    """What makes a run a queue.
+
+    Attributes:
+        source: The input or node that holds the cases.
+        concurrency: How many cases run at once, on all workers; None for the smallest that a stage sets.
+        every: Seconds between two polls of a source node.
+        allow: The hosts to which the tests of its proposals may write.
+    """
+
+    source: str
+    concurrency: int | None = None
+    every: float | None = None
+    allow: tuple[str, ...] = ()
+
+
+@record
+class NewCase:
+    """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can."""
+
+    key: str
+    value: Kept
+    digest: str
+
+
+@record
+class StageResult:
+    """What a stage has come to for one case.
+
+    Attributes:
+        kind: "own" if its result is `{key: value}`, and "absent" if that is an empty dict. "whole" if a plain node has
+            returned something else, which is `value`. "skipped" if it has no result.
+        failure: The error for which `on_error` has stood in, or that of an optional stage.
+    """
+
+    kind: Literal["own", "whole", "absent", "skipped"]
+    value: Kept | None = None
+    seconds: float = 0.0
+    failure: Failure | None = None
+
+
+@wide
+class Case(NamedTuple):
+    """The row of one case.
+
+    Attributes:
+        number: Its place in the order of arrival, from 0.
+        value: None only in the small row of an archived case.
+        version: 0 until it begins, also after a retry.
+        stage: Where it is, has failed or was cancelled; empty before its start and once it is done.
+        steps: The ids of its tool calls and questions in all passes. `calls` has those of its model calls.
+        has_changed: Whether its key was offered with another value after it had begun.
+        walker: The fence of the walker that holds it; 0 if none does.
+        leases: How often it was given to a walker.
+        losses: How many workers have died while it ran, since its last finished stage.
+        replays: After a retry, the model calls that have led to its last action: the id and the key of each.
+        page: The archive that has the rest of a small row.
+    """
+
+    key: str
+    number: int
+    value: Kept | None
+    digest: str
+    state: CaseState = "waiting"
+    version: int = 0
+    stage: str = ""
+    results: FrozenDict[StageResult] = FrozenDict()
+    failure: Failure | None = None
+    cost: Fraction = Fraction(0)
+    added_at: float = 0.0
+    began_at: float = 0.0
+    ended_at: float = 0.0
+    steps: tuple[str, ...] = ()
+    calls: tuple[str, ...] = ()
+    has_changed: bool = False
+    walker: int = 0
+    leases: int = 0
+    retries: int = 0
+    losses: int = 0
+    replays: tuple[tuple[str, str], ...] = ()
+    page: Kept | None = None
+
+    @property
+    def is_open(self) -> bool:
+        return self.state in OPEN_STATES
+
+
+@record
+class StageEnd:
+    """The end of a stage under one lease. It has a `result`, or the `failure` that ends the case."""
+
+    key: str
+    lease: int
+    stage: str
+    result: StageResult | None = None
+    failure: Failure | None = None
+
+
+@record
+class WalkerReport:
+    """What a walker adds to the report of its steps.
+
+    Attributes:
+        held: The key and the lease of each case that it has got, and has not lost since.
+        asking: Those of them whose steps all wait for people.
+        returned: Those that it gives back.
+        at_once: How many cases it runs without a `concurrency`.
+        is_closing: Whether it takes no further case, because its worker is needed.
+    """
+
+    number: int
+    held: FrozenDict[int] = FrozenDict()
+    ends: tuple[StageEnd, ...] = ()
+    asking: tuple[str, ...] = ()
+    returned: tuple[str, ...] = ()
+    at_once: int = 1
+    is_closing: bool = False
+
+
+class CaseLeases(NamedTuple):
+    """The reply to a walker: the cases that it lacks, and the keys of those that it no longer holds."""
+
+    new: tuple[Case, ...] = ()
+    gone: tuple[str, ...] = ()
+
+
+check_nested(NewCase, QueueTerms, StageEnd, StageResult, WalkerReport)
