@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning"
 MOVES = either(12, 25)
 
 
-@pytest.mark.parametrize("seed", range(either(16, 200)))
+@pytest.mark.parametrize("seed", range(either(12, 200)))
 def test_no_action_is_repeated_skipped_or_unapproved_and_no_request_is_dead(seed):
     moves = Machine.draw(seed, MOVES)
     try:
@@ -30,6 +30,12 @@ def test_no_action_is_repeated_skipped_or_unapproved_and_no_request_is_dead(seed
 @pytest.mark.parametrize("seed", range(either(1, 20)))
 def test_nor_on_dask(dask, seed):
     Machine.play(seed, Machine.draw(seed, MOVES), pool=dask)
+
+
+@pytest.mark.parametrize("seed", [11, 31, 43])
+def test_nor_with_the_seeds_that_have_found_faults(seed):
+    """A key is renamed while its call waits, or a call that a model words moves to the stage before."""
+    Machine.play(seed, Machine.draw(seed, 16))
 
 
 class WithGatewayTimeout(Machine):

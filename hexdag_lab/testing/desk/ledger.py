@@ -88,8 +88,9 @@ class DeskLedger:
     def check_approval(self, action: SimAction, call: str, *, is_idempotent: bool) -> None:
         if (action, call) in self._approved and (is_idempotent or action in self.repeats):
             return
-        was_approved_elsewhere = any(key == call and self._has_moved(old, action) for old, key in self._approved)
-        if was_approved_elsewhere and (is_idempotent or action in self.repeats):
+        approved = (old for old in self.actions.values() if old in self.approvals)
+        was_approved_elsewhere = any(self._has_moved(old, action) for old in approved)
+        if was_approved_elsewhere and self.actions[call] != action and (is_idempotent or action in self.repeats):
             return
         if not self.approvals.use(action):
             raise Broken(f"{action} runs unapproved")
