@@ -23,6 +23,9 @@ def check_same_kind(state: RunState, wanted: DryRun | None, *, flag: str, new_ru
     """Raise `Refused` unless an existing run is what its caller takes it for.
 
     `flag` is how that caller asks for a dry run, and `new_run` says how it starts another run."""
+    if state.queue is not None:
+        fix = f"open it with lab.queue({state.run!r}), or {new_run}"
+        raise Refused(f"{state.run} is a queue, and cannot become another kind of run", rule="queue", fix=fix)
     if state.dry_run == wanted:
         return
     if state.dry_run is None:

@@ -19,16 +19,20 @@ from ..core.base import screens
 from ..core.base.encoding import composed
 from ..core.base.errors import AlreadyDecided, HexdagError, LabInUse, Refused
 from ..core.base.frozen import FrozenDict
+from ..core.base.safe_text import safe
 from ..core.dag.catalog import Catalog
 from ..core.dag.code.identity.function_code import defaults_in
 from ..core.dag.code.source.pieces import dead_defaults
 from ..core.dag.code_change import with_current_code
 from ..core.dag.dag import Dag
+from ..core.dag.node import NodeRef
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
+from ..core.machine.queues.table import queue_of
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import run_of
 from ..core.runs.budget import Budget
+from ..core.runs.cases import QueueTerms
 from ..core.runs.dry_run import DryRun, dry_run_of
 from ..core.runs.model_calls import Models
 from ..core.runs.region import Region
@@ -53,6 +57,7 @@ from ..runtime.process_ids import check_system
 from ..runtime.publish.feed import Feed
 from ..runtime.stores import checked_store
 from ..runtime.stream_encoding import tolerate_any_text
+from ..worker.queues.keys import keyed_cases
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests
@@ -66,7 +71,7 @@ from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
-from .dry_runs import check_same_kind
+from .dry_runs import check_may_start_real_run, check_same_kind
 from .inbox import InboxList
 from .inputs import check_start, checked_goal
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
@@ -85,6 +90,9 @@ from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
+from .queue import Queue
+from .queues.cell import CellStatus, propose_edits
+from .queues.options import check_is_queue, checked_terms, with_source
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
 from .study.experimenters import keep_experimenting
@@ -345,6 +353,8 @@ class Lab:
             waiting = [row.id for row in self.runs() if row.open and row.status in GOING_ON and row.id != run_id]
             for other in reversed(waiting):
                 old = self.open_run(other).feed.state
+                if old.queue is not None:
+                    continue
                 if set(old.versions[0].dag) == set(new.versions[0].dag) and old.inputs == new.inputs:
                     print(
                         f"This is a new run, {run_id}. The earlier {other} has the same nodes and inputs, and still "
@@ -399,6 +409,103 @@ class Lab:
         LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
         return self._watch_cells(Run(connection, id_))
 
+    def queue(
+        self,
+        name: str,
+        dag: Dag | None = None,
+        *,
+        source: NodeRef | None = None,
+        every: float | None = None,
+        concurrency: int | None = None,
+        inputs: Mapping[str, Any] | None = None,
+        budget: Budget | Amount | None = None,
+        policy: Policy | Preset | None = None,
+        tool_policy: Policy | Preset | None = None,
+    ) -> Queue:
+        """Make or open a queue, in which cases keep arriving, and each is handled once.
+
+        If the queue exists, this proposes what has changed in `dag` and `inputs` since the last call, and revises or
+        withdraws its open proposal. Code that was rejected or reverted is not proposed again. An option that is left
+        out stays as it was.
+
+        Args:
+            name: The queue's name among the runs of this store.
+            dag: The graph. Without it, the queue is only opened.
+            source: The input or node that holds the cases. Defaults to the one that the first maps go over.
+            every: The seconds between two polls of a source node.
+            concurrency: How many cases run at once, on all workers. Defaults to the smallest that a stage sets.
+            inputs: Values for parameters that no node fills. A dict for the source is added as cases.
+            budget: As in `start`. An existing queue keeps its own, and warns if this differs.
+            policy: Whose votes decide a change. An existing queue keeps its own too.
+            tool_policy: Whose votes decide the calls of tools that need approval.
+
+        Raises:
+            Refused: If another kind of run has this name, or if cases cannot go through the graph one by one.
+            UnboundParameter: For unknown or missing inputs.
+
+        Example:
+            >>> desk = lab.queue("desk", hx.Dag.of(tickets, triage, solve, reply), every=60)
+        """
+        connection, state = self._connection, self._state_of_queue(name, dag)
+        graph = state.dag if dag is None else with_current_code(dag)
+        old = None if state.queue is None else state.queue.terms
+        terms = checked_terms(graph, old, source=source, every=every, concurrency=concurrency)
+        given = {composed(key): value for key, value in (inputs or {}).items()}
+        cases = keyed_cases(given.pop(terms.source, {}))
+        all_inputs = with_source(graph, state.inputs if inputs is None else given, terms.source)
+        check_start(graph, all_inputs, "ready", {EXECUTOR, *self.agents, *state.seats}, is_planned=inputs is None)
+        options: dict[str, Any] = {"policy": policy, "tool_policy": tool_policy, "budget": budget}
+        is_new = dag is not None and old is None and self._start_queue(name, dag, terms, given, options)
+        if not is_new:
+            self._open_queue(name, terms, options)
+        queue = Queue(connection, name)
+        queue.cell_status = CellStatus(f"Queue {name} runs v{queue.state.version}.")
+        if not is_new and (dag is not None or inputs is not None):
+            queue.cell_status = propose_edits(
+                connection, name, None if dag is None else graph, None if inputs is None else given
+            )
+        if in_kernel():
+            print(safe(queue.cell_status.text))
+        elif queue.cell_status.differs:
+            print(safe(queue.cell_status.text), file=sys.stderr)
+        queue.add(cases)
+        self._watch_cells(queue)
+        return queue
+
+    def _state_of_queue(self, name: str, dag: Dag | None) -> RunState:
+        """Return the state of a queue, without continuing it. That of a new one is empty."""
+        if not isinstance(name, str) or not isinstance(dag, Dag | None):
+            raise TypeError('queue takes a name and a Dag, as in lab.queue("desk", hx.Dag.of(…))')
+        check_may_start_real_run()
+        if checked_id(name, "the name of a queue") in {row.id for row in self.runs()}:
+            state = self._connection.read(name)
+            check_is_queue(state)
+            return state
+        if dag is None:
+            fix = f"make it with lab.queue({name!r}, hx.Dag.of(…)), or look for its name in lab.runs()"
+            raise Refused(f"there is no queue {name}", rule="unknown-run", fix=fix)
+        return RunState()
+
+    def _start_queue(
+        self, name: str, dag: Dag, terms: QueueTerms, inputs: Mapping[str, Any], options: dict[str, Any]
+    ) -> bool:
+        """Returns False if another process has made it in the meantime."""
+        graph = with_current_code(dag)
+        try:
+            self._start(graph, defining_file(dag), run_id=name, inputs=self._kept(inputs), queue=terms, **options)
+        except Refused as refused:
+            if refused.rule != "run-exists":
+                raise
+            check_is_queue(self._connection.read(name))
+            return False
+        return True
+
+    def _open_queue(self, name: str, terms: QueueTerms, options: dict[str, Any]) -> None:
+        if terms != queue_of(self.attach(name).state).terms:
+            self._connection.command(name, ms.SetQueueTerms(time.time(), self.owner.id, terms))
+        for remark in apply_options(self._connection, name, options):
+            warnings.warn(remark, stacklevel=3)
+
     def _dead_defaults(self, dag: Dag, file: str) -> list[str]:
         """Name the defaults that were edited since the latest run, although `params=` overrides them."""
         specs = [spec for spec in dag.nodes.values() if spec.params and spec.name == spec.code.name] if file else []
@@ -425,6 +532,7 @@ class Lab:
         budget: Budget | Amount | None = None,
         goal: str | None = None,
         dry_run: DryRun | None = None,
+        queue: QueueTerms | None = None,
     ) -> str:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
@@ -441,6 +549,7 @@ class Lab:
             budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
             goal=checked_goal(goal),
             dry_run=dry_run,
+            queue=queue,
         )
 
     def attach(self, run_id: str) -> Run:

@@ -92,11 +92,11 @@ def has_all_results(state: RunState) -> bool:
 def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work. Raises `RunFailed`, with the results that can be read."""
     for failure in failed_agents(view.state).values():
-        _warn(f"run {view.id}: {failure}", UserWarning)
+        warn_user(f"run {view.id}: {failure}", UserWarning)
     if view.status is RunStatus.SUCCEEDED or has_all_results(view.state):
         for name in view.state.cleanups:
             if (node := view.node(name)).state == "FAILED":
-                _warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
+                warn_user(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
         results = results_of(connection, view)
         warn_of_outdated(view, results)
         _warn_of_missing_metrics(view, results)
@@ -165,7 +165,7 @@ def _warn_of_missing_metrics(view: RunView, names: Iterable[str]) -> None:
             naming.setdefault(metric, []).append(name)
     for nodes in naming.values():
         if all(missing_metric(view, name) for name in nodes):
-            _warn(safe(f"{nodes[0]}: {missing_metric(view, nodes[0])}"), UserWarning)
+            warn_user(safe(f"{nodes[0]}: {missing_metric(view, nodes[0])}"), UserWarning)
 
 
 def _error(text: str, failure: Failure) -> RunFailed:
@@ -221,7 +221,7 @@ def listed(names: list[str]) -> str:
     return first_few(names, _NAMED)
 
 
-def _warn(text: str, category: type[Warning]) -> None:
+def warn_user(text: str, category: type[Warning]) -> None:
     """Warn at the line of the user's code that has called this package."""
     _, level = _users_frame()
     warnings.warn(text, category, stacklevel=level)

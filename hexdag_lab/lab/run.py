@@ -13,7 +13,7 @@ from fractions import Fraction
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 
 from ..agents import Agent, name_of
 from ..core.base import screens
@@ -96,6 +96,7 @@ from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
+from .queues.refusals import refuse_in_queue
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
 from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
 from .spending import SpendingAnswers
@@ -130,6 +131,12 @@ class Run:
         >>> run.wait()["fit"]  # or: await run
         >>> run.set_params("fit", {"depth": 6}).wait()
     """
+
+    _queue_type: ClassVar[type[Any]]  # `Queue` sets it
+
+    def __new__(cls, connection: Connection | None = None, id_: str = "") -> Self:
+        is_queue = connection is not None and connection.feed(id_).state.queue is not None
+        return super().__new__(cls._queue_type if is_queue else cls)
 
     def __init__(self, connection: Connection, id_: str) -> None:
         self._connection, self.id = connection, id_
@@ -446,6 +453,7 @@ class Run:
         Example:
             >>> run.items("read").to_pandas()
         """
+        refuse_in_queue(self.state, "items", node)
         if version is not None:
             name = self._known(node, self.version(self._as_version(version)).dag)
             last = version_at_end(self.state, self._as_version(version), name)
@@ -537,6 +545,7 @@ class Run:
         Raises:
             Refused: Outside of a notebook, or if the run follows another notebook.
         """
+        refuse_in_queue(self.state, "follow")
         check_other_followers(self._connection, self.id, is_dry_run=self.dry_run)
         LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over, inputs=None).update()
         return self
@@ -669,6 +678,7 @@ class Run:
         Example:
             >>> run.try_out(solve, items=5).changed_items()
         """
+        refuse_in_queue(self.state, "try_out")
         view, shipping = self.view, self._connection.shipping
         if isinstance(fn, str):
             change, nodes = Changeset.on(view.dag), [self._known(fn)]
@@ -890,6 +900,7 @@ class Run:
         Example:
             >>> study = run.improve("evaluate.rmse", may_change=["features", "model"], holdout="final")
         """
+        refuse_in_queue(self.state, "improve")
         if not isinstance(sandbox, Sandbox | bool):
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
@@ -983,6 +994,7 @@ class Run:
         Example:
             >>> run.rerun("solve", items=[3]).wait()
         """
+        refuse_in_queue(self.state, "rerun", node)
         if not isinstance(actions, bool):
             raise TypeError(f"actions must be True or False, not {actions!r}")
         name, view = self._known(node), self.view
@@ -1024,6 +1036,7 @@ class Run:
         Raises:
             SchemaError: If the node's `out_model` refuses the value, or if it cannot be stored.
         """
+        refuse_in_queue(self.state, "set_result", node)
         name, who, shipping = self._known(node), name_of(by or self._connection.owner), self._connection.shipping
         spec = self.dag.nodes[name]
         if spec.out_model is not None:
@@ -1112,6 +1125,7 @@ class Run:
         Raises:
             Refused: If the worker does not exist, or cannot run the node.
         """
+        refuse_in_queue(self.state, "migrate", node)
         name = node_name(node)
         place = checked_place(self._connection.client.workers(), to, self.dag.nodes.get(name))
         return self.proposed(
@@ -1227,6 +1241,7 @@ class Run:
         Example:
             >>> run.fork(version=2, change=fit).wait()
         """
+        refuse_in_queue(self.state, "fork")
         if at is not None and not isinstance(at, int):
             at, change = None, at
         state = self.state if at is None else self.at(at).state
@@ -1476,6 +1491,7 @@ class Run:
         Raises:
             NotFinished: If an upstream has no result.
         """
+        refuse_in_queue(self.state, "inputs", node)
         shipping = self._connection.shipping
         values = inputs_of(self.view, self.node(node).name, shipping.params, shipping.read)
         text = _text_of(self.dag.nodes[node_name(node)])
@@ -1491,6 +1507,7 @@ class Run:
         Returns:
             The result of the call.
         """
+        refuse_in_queue(self.state, "debug", node)
         values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
         fn, text = spec.fn or self._connection.shipping.node_code(spec).fn, _text_of(spec)
         if isinstance(fn, SourceText):  # its inputs need the classes that its text sees

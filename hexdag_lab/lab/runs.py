@@ -19,6 +19,7 @@ from ..core.machine.steps.inheritance import actions_to_inherit
 from ..core.machine.steps.record import StepEntry
 from ..core.machine.studies.opening import opened
 from ..core.runs.budget import Budget
+from ..core.runs.cases import QueueTerms
 from ..core.runs.dry_run import DryRun
 from ..core.runs.model_calls import DEFAULT_MODELS, Models
 from ..core.runs.run import NodeState, Outcome
@@ -60,6 +61,7 @@ def start(
     goal: str = "",
     is_fork: bool = False,
     dry_run: DryRun | None = None,
+    queue: QueueTerms | None = None,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -74,7 +76,7 @@ def start(
     for agent in connection.agents.values():
         agent.check_graph(dag)
     fence = 0 if run_id is None else _after_deleted(connection, run_id)
-    if dry_run is None and not is_fork:
+    if dry_run is None and queue is None and not is_fork:
         warn_of_repeats(connection, dag, inputs)
     keep_app_globals()
     seat_guests(connection)
@@ -106,6 +108,7 @@ def start(
             goal=goal,
             is_fork=is_fork,
             dry_run=dry_run,
+            queue=queue,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,

@@ -190,7 +190,7 @@ def in_deaf_cell() -> bool:
 
 def people_only(state: RunState) -> str:
     """The people without whose ballots the run cannot continue; empty while anything else in it is active."""
-    if state.resting or state.at_work or state.dues or _has_busy_agents(state):
+    if state.resting or state.at_work or state.dues or has_busy_agents(state):
         return ""
     if state.short is None and _needs_worker(state):
         return ""  # or it waits for `resume`
@@ -206,7 +206,7 @@ def is_at_standstill(state: RunState) -> bool:
     """Whether the run has ended, or all that is left waits for a decision which the lab cannot get by itself."""
     if state.resting:
         return True
-    if state.at_work or _has_busy_agents(state) or unanswered(state):
+    if state.at_work or has_busy_agents(state) or unanswered(state):
         return False
     proposals = list(state.open_proposals())
     if any(proposal.state is ProposalState.CHECKING or missing_votes(proposal) for proposal in proposals):
@@ -220,7 +220,7 @@ def is_at_standstill(state: RunState) -> bool:
     return has_votes or any(state.open_questions()) or bool(open_holds(state))
 
 
-def _has_busy_agents(state: RunState) -> bool:
+def has_busy_agents(state: RunState) -> bool:
     """Whether an agent has a turn, or events that it has not seen yet."""
     return bool(state.discussion.open) or any(upto < state.hookable for upto in state.hooks.values())
 

@@ -31,7 +31,7 @@ class LiveInputs:
         self._given, self._keep = given, keep
         self.kept = FrozenDict({composed(name): keep(value) for name, value in given.items()})
         self.changed: set[str] = set()
-        self._seen = {composed(name): (value, _digest(value)) for name, value in given.items()}
+        self._seen = {composed(name): (value, value_digest(value)) for name, value in given.items()}
         self._running, self._words = set[str](), set[str]()  # of the running cell; of all cells since the last update
 
     def cell_begins(self, text: str) -> None:
@@ -50,7 +50,7 @@ class LiveInputs:
             name = composed(given)
             old, before = self._seen.get(name, (None, b""))
             is_same = bool(before) and old is value and self.kept[name].size > LARGE and id(value) not in named
-            seen[name] = value, before if is_same else _digest(value)
+            seen[name] = value, before if is_same else value_digest(value)
             kept[name] = self.kept[name] if seen[name][1] == before else self._stored(name, value)
         self.changed |= {name for name in {*kept, *self.kept} if kept.get(name) != self.kept.get(name)}
         self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
@@ -63,7 +63,7 @@ class LiveInputs:
             raise SchemaError(f"the input {name} has changed: {error}") from error
 
 
-def _digest(value: Any) -> bytes:
+def value_digest(value: Any) -> bytes:
     """The digest that a constant would have. Pickles of an unchanged value can differ."""
     walk = FullDigest(value, Reading())
     return digest(walk.refer(value), *walk.described())

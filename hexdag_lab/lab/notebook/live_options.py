@@ -77,6 +77,8 @@ def _describe_ignored(state: RunState, names: list[str]) -> str:
     text = f"run {state.run} exists already, so it ignores {options}. "
     if "budget" in names and state.budget is not None:
         text += "run.raise_budget(…) adds to its limits. "
+    if state.queue is not None:
+        return f"{text}A queue with another name can have them; add the known cases to it with done=True"
     text += f"For a new run, call lab.attach({state.run!r}).unfollow(), and give lab.live another name"
     if state.steps.actors:
         text += f"; that run repeats the actions of {', '.join(state.steps.actors)}"

@@ -159,9 +159,14 @@ def notices(run: str) -> str:
     return f"notices/{run}"
 
 
+def queue_cell(run: str) -> str:
+    """The key of what the last call of `lab.queue` has found."""
+    return f"queue-cell/{run}"
+
+
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
-    keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices
+    keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices, queue_cell
     return [key(run) for key in keys]
 
 

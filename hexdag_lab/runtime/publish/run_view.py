@@ -49,6 +49,8 @@ from ...core.votes.policies.people import deadline_of
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
 from .call_list import CallList
+from .case_passes import was_stage
+from .cases import CaseList
 from .item_list import ItemList, ItemReader
 from .item_values import MapValues
 from .settings import defaults_of, flat, input_shown, inputs_of
@@ -533,12 +535,19 @@ class RunView:
     def steps(self, name: str, *, item: Any = None) -> list[RecordedStep]:
         """Return the steps of the latest pass of a node or an item, as `Run.steps` does. An agent gets no text."""
         self._record(name)
-        return self._steps.steps(name, item)
+        return steps_in(self, name, item, previews=False)
+
+    @cached_property
+    def cases(self) -> CaseList:
+        """The cases of a queue, by key."""
+        if self.state.queue is None:
+            raise AttributeError(f"run {self.id} is no queue, so it has no cases; items(node) lists those of a map")
+        return CaseList(self)
 
     @property
     def actions(self) -> list[RecordedStep]:
         """The actions that have really run, in all passes. An agent gets no text."""
-        return self._steps.actions()
+        return actions_in(self, previews=False)
 
     @cached_property
     def _steps(self) -> StepReader:
@@ -590,6 +599,8 @@ class RunView:
         Raises:
             NotFinished: If it has no result.
         """
+        if was_stage(self.state, name):
+            return self.cases.results_of(name)
         rec = self._record(name)
         if rec.result is None or rec.state is not NodeState.SUCCEEDED:
             reason = why(self.state, name)
@@ -748,6 +759,26 @@ def shows_results(view: RunView, name: str) -> bool:
 def step_reader(view: RunView, *, previews: bool = True) -> StepReader:
     """Return a reader of steps. With `previews`, it reads no pickle and no large result, so screens can use it."""
     return StepReader(view.state, partial(view._read, "a step", 0), view._why_no_text, previews=previews)
+
+
+def _reader_for(view: RunView, *, previews: bool) -> StepReader:
+    return step_reader(view) if previews else view._steps
+
+
+def steps_in(view: RunView, name: str, item: Any, *, previews: bool) -> list[RecordedStep]:
+    """Return the steps of a node, an item or a case, which may be archived."""
+    if not was_stage(view.state, name):
+        return _reader_for(view, previews=previews).steps(name, item)
+    cases = view.cases.values() if item is None else [view.cases.find(item)]
+    return [step for case in cases for step in _reader_for(case.view, previews=previews).steps(name, case.key)]
+
+
+def actions_in(view: RunView, *, previews: bool) -> list[RecordedStep]:
+    """Return the actions that have really run. Those of archived cases come first."""
+    queue = view.state.queue
+    archived = () if queue is None else (view.cases[key] for key in view.cases if key not in queue.cases)
+    old = [step for case in archived for step in _reader_for(case.view, previews=previews).actions(case.row.steps)]
+    return old + _reader_for(view, previews=previews).actions()
 
 
 def hides_result(view: RunView, name: str) -> bool:

@@ -18,6 +18,7 @@ from ...core.runs.run import NodeRecord
 from ...core.runs.steps import StepOutcome
 from ...core.runs.value import DATA_CODECS
 from .call_list import CallList, ModelCall, WhyHidden
+from .case_passes import CasePasses, was_stage
 from .item_list import ReadBatch
 from .latest_passes import LatestPasses, PassEntry, entries_in
 from .step_list import RecordedStep
@@ -51,23 +52,26 @@ class StepReader:
     def passes(self, node: str) -> LatestPasses:
         if node not in self._passes:
             rec = self._state.nodes.get(node) or self._state.gone.get(node) or NodeRecord()
-            self._passes[node] = LatestPasses(self._state, node, rec, self._read)
+            kind = CasePasses if was_stage(self._state, node) else LatestPasses
+            self._passes[node] = kind(self._state, node, rec, self._read)
         return self._passes[node]
 
     def steps(self, node: str, item: Any = None) -> list[RecordedStep]:
         """Return the steps of an item; without one, those of the node and of all its items."""
         passes, spec = self.passes(node), self._state.dag.nodes.get(node)
         keys: list[str | None] = [None]
-        if spec is None or spec.each is not None:
+        if spec is None or spec.each is not None or isinstance(passes, CasePasses):
             keys = [None, *passes.keys()] if item is None else [passes.key_of(item)]
         elif item is not None:
             raise SchemaError(f"{node} has no items, because it has no each=; leave out the item")
         found = ((key, step) for key in keys for step in self.of_pass(passes.entries(key)))
         return [replace(step, item=passes.item_of(key, step.item)) for key, step in found]
 
-    def actions(self) -> list[RecordedStep]:
-        """Return the actions that have started, in all passes, in their order."""
-        entries = sorted(self._state.steps.entries.values(), key=lambda entry: (entry.seq, entry.at))
+    def actions(self, ids: Sequence[str] | None = None) -> list[RecordedStep]:
+        """Return the actions that have started, in all passes, in their order. `ids` chooses among the steps."""
+        by_id = self._state.steps.entries
+        chosen = by_id.values() if ids is None else [by_id[id_] for id_ in dict.fromkeys(ids) if id_ in by_id]
+        entries = sorted(chosen, key=lambda entry: (entry.seq, entry.at))
         confirmed = {entry.origin: entry.outcome for entry in entries if entry.is_replay and entry.state == "done"}
         found = []
         for entry in filter(_has_run, entries):

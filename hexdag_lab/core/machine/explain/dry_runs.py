@@ -16,7 +16,10 @@ from ..steps.unmarked_tools import MAX_NAMED
 
 MAX_REQUESTS = 2  #: in a sentence
 DRY_RUN = "Dry run: actions are only listed."
-USE_A_DRY_RUN = "To try edits without acting, start a new run with dry_run=True (in a terminal, --dry-run)"
+USE_A_DRY_RUN = (
+    "To try edits without acting, start a new run with dry_run=True (in a terminal, --dry-run). "
+    "To handle each case only once, use lab.queue"
+)
 
 
 def marked(text: str, is_dry_run: object) -> str:

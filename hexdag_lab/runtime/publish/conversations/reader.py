@@ -14,6 +14,7 @@ from ....core.runs.run import NodeRecord, NodeState
 from ....core.runs.value import DATA_CODECS, Kept
 from ....model_calls.formats.format import ModelAnswer
 from ..call_list import ModelCall
+from ..case_passes import was_stage
 from ..item_list import ItemReader, ReadBatch
 from ..replay_notes import end_in_scope
 from ..run_view import RunView, preview_in, why_no_text
@@ -64,11 +65,18 @@ class ConversationReader:
 
     def read(self, view: RunView, item: Any = None) -> RecordedConversation:
         """Raises `UnknownNode`, or `SchemaError` if there is no such item."""
+        case = None
+        if was_stage(view.state, self._node) and not self._trial:
+            if item is None:
+                raise SchemaError(f"each case has its own conversation in {self._node}; give its key as the item")
+            case = view.cases.find(item)
+            view = case.view
         node, items = self._node, self.items(view)
         steps = StepReader(self.state, _batches_of(view), partial(why_no_text, view), previews=True, known=self._known)
         passes = steps.passes(node)
         passes.rows = items
-        self._check(item)
+        if case is None:
+            self._check(item)
         key = None if item is None else passes.key_of(item)
         self.steps = list(steps.of_pass(passes.entries(key)))
         self._transcribe(view)
@@ -79,9 +87,14 @@ class ConversationReader:
             turns = [replace(turn, warning=warning) if turn.step_id == call.receipt.id else turn for turn in turns]
         if self._trial and (edited := edited_step(self.state.trial_records[self._trial])):
             turns = [replace(turn, notes=["edited"]) if turn.step_id == edited else turn for turn in turns]
-        result, error = self._outcome(view, key, passes.positions)
+        if case is None:
+            title = node if key is None else f"Item {key} of {node}"
+            result, error = self._outcome(view, key, passes.positions)
+        else:
+            title = f"Case {key} in {node}"
+            result, error = case.result_texts.get(node, ""), (case.error or "") if case.stage == node else ""
         return RecordedConversation(
-            title=dry_runs.marked(node if key is None else f"Item {key} of {node}", self.state.dry_run),
+            title=dry_runs.marked(title, self.state.dry_run),
             turns=turns,
             totals=self._transcript.totals,
             notes=self._notes(),

@@ -1,0 +1,234 @@
+"""`Queue`: a run in which cases keep arriving, and each is handled once."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterable, Sequence
+from functools import partial
+from typing import Any
+
+from ..agents import Agent, name_of
+from ..core.base.errors import RunFailed, SchemaError
+from ..core.base.field_types import brief
+from ..core.base.safe_text import safe, safe_line
+from ..core.base.wording import counted
+from ..core.dag.node import NodeRef
+from ..core.machine import messages as ms
+from ..core.machine.queues.table import graph_of, is_stage, queue_of
+from ..core.runs.run import RunStatus
+from ..runtime.publish.cases import CaseList
+from ..worker.queues.keys import keyed_cases
+from .kernel import in_cell
+from .lazy_results import LazyResults
+from .proposal import ProposalHandle
+from .question import QuestionHandle
+from .queues.adding import add_cases
+from .queues.cell import CellStatus
+from .queues.waits import KnownCases, failed_shared_nodes
+from .results import results_of, warn_user
+from .run import Run
+from .waiting import awaited, wait
+
+MAX_EAGER = 200  #: cases whose results `wait` loads at once
+MAX_NAMED = 3  #: failed cases in a warning
+
+
+class Queue(Run):
+    """A run in which each case goes through the graph by itself, once, on the version that it began with.
+
+    `Lab.queue` returns one. It has the versions, agents, votes and inbox of a `Run`, and refuses what has no meaning
+    for it, such as `fork`.
+
+    Example:
+        >>> desk = lab.queue("desk", hx.Dag.of(triage, solve, reply))
+        >>> desk.add({"T1": "My lamp arrived broken"})
+        >>> desk.wait()
+        >>> desk.cases["T1"].results["reply"]
+    """
+
+    cell_status: CellStatus | None = None  #: :meta private:
+
+    @property
+    def cases(self) -> CaseList:
+        """All cases by key, as they are now."""
+        return self.view.cases
+
+    def add(self, cases: Any, key: str | Sequence[str] | None = None, done: bool = False) -> list[str]:
+        """Add cases. A known key never starts again, so it is safe to add the same ones twice.
+
+        If a known key has another value, a case that has not begun takes it. Any other is flagged, with a warning.
+
+        Args:
+            cases: A dict by key; or with `key`, records or a table.
+            key: The field of the key, or several. Keys are texts, so 17 is "17", and ("T1", 2) is "T1/2".
+            done: Only record them, because they were handled before.
+
+        Returns:
+            The new keys, once they are journaled.
+
+        Raises:
+            SchemaError: If a key is missing, empty or doubled, or a value is above 10 MB. Then no case is added.
+
+        Example:
+            >>> desk.add(messages, key=("ticket", "message"))
+        """
+        if not isinstance(done, bool):
+            raise TypeError(f"done must be True or False, not {done!r}")
+        new = add_cases(self._connection, self.id, keyed_cases(cases, key), done=done)
+        status = self.cell_status
+        if new and not done and in_cell() and status and status.proposal in self.state.open:
+            print(f"New cases run v{self.state.version} until {status.proposal} is approved.")
+        return new
+
+    def poll(self) -> None:
+        """Read the source node again. This returns at once; `wait` covers the poll and its cases.
+
+        Raises:
+            Refused: If the source is an input.
+        """
+        self._connection.command(self.id, ms.Poll(time.time(), self._connection.owner.id))
+
+    def retry(  # type: ignore[override]
+        self,
+        node: NodeRef | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        items: Iterable[Any] | None = None,
+        in_reply_to: ProposalHandle | str = "",
+    ) -> list[str] | ProposalHandle:
+        """Move failed cases to the newest version, and run them again.
+
+        A case that has not acted starts over. Any other replays its steps through its last action, and goes on there.
+
+        Args:
+            node: A stage, for the cases that have failed there. Any other node is retried as by `Run.retry`.
+            by: Somebody who may steer the queue. Defaults to the lab's owner.
+            reason: As in `Run.retry`.
+            items: The keys of the cases. Defaults to all failed ones.
+            in_reply_to: As in `Run.retry`.
+
+        Returns:
+            The keys of these cases; for a node that is no stage, the proposal.
+
+        Raises:
+            Refused: If one of `items` has not failed.
+        """
+        if isinstance(node, list | tuple | set | int) or (node in self.cases and node not in self.dag):
+            raise TypeError('name cases with a keyword, as in retry(items=["T1"])')
+        keys = None if items is None else self._keys(items)
+        if node is not None and keys is None:
+            name = self._known(node)
+            if not is_stage(self.state, name):
+                return super().retry(name, by, reason, in_reply_to=in_reply_to)
+            rows = queue_of(self.state).cases.values()
+            keys = tuple(row.key for row in rows if row.state == "failed" and row.stage == name)
+        self._connection.surroundings.update(self.id)  # a corrected key
+        who = name_of(by or self._connection.owner)
+        return list(self._connection.command(self.id, ms.RetryCases(time.time(), who, keys)))
+
+    def cancel(  # type: ignore[override]
+        self,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        items: Iterable[Any] | None = None,
+        in_reply_to: ProposalHandle | str = "",
+    ) -> list[str] | ProposalHandle:
+        """End some cases, and withdraw their requests. Without `items`, propose to end the whole queue.
+
+        Args:
+            by: Somebody who may steer the queue. Defaults to the lab's owner.
+            reason: As in `Run.cancel`.
+            items: The keys of the cases. An empty list cancels nothing.
+            in_reply_to: As in `Run.cancel`.
+
+        Returns:
+            The keys of the cases that were cancelled; without `items`, the proposal.
+        """
+        if not isinstance(by, Agent | str | None) or (by in self.cases and by not in self.agents):
+            raise TypeError('name cases with a keyword, as in cancel(items=["T1"])')
+        if items is None:
+            return super().cancel(by, reason, in_reply_to=in_reply_to)
+        who = name_of(by or self._connection.owner)
+        return list(self._connection.command(self.id, ms.CancelCases(time.time(), who, self._keys(items))))
+
+    def _keys(self, items: Any) -> tuple[str, ...]:
+        if isinstance(items, str | bytes) or not isinstance(items, Iterable):
+            raise SchemaError(f"items must be a list of keys, as in items=[{brief(items)}]")
+        cases = self.cases
+        return tuple(cases.find(item).key for item in items)
+
+    def results(self) -> dict[str, Any]:
+        """Return the results so far, by node. That of a stage is a dict by key."""
+        view = self.view
+        stages = graph_of(view.state).stages
+        shared = results_of(self._connection, view, readable=True)
+        if len(view.cases) <= MAX_EAGER:
+            return {**shared, **{stage: view.result(stage) for stage in stages}}
+        promise = partial(self._connection.unread.promise, run=self.id, version=view.state.version)
+        return LazyResults({**shared, **{stage: promise(partial(view.result, stage)) for stage in stages}})
+
+    def wait(self, timeout: float | None = None) -> dict[str, Any]:
+        """Wait for a poll under way, and until the cases known by then have ended. `await desk` does the same.
+
+        Failed cases give a warning, and no error.
+
+        Args:
+            timeout: The maximum number of seconds to wait.
+
+        Returns:
+            The `results`.
+
+        Raises:
+            RunFailed: If the queue was cancelled, or a node has failed that every case needs.
+            TimeoutError: After `timeout` seconds.
+            WouldBlock: In a cell, if only a click could let these cases end.
+        """
+        known = KnownCases(self.state)
+        try:
+            wait(self.feed, known.have_ended, timeout, known.people_needed)
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}; it has {self.cases}") from None
+        return self._outcome()
+
+    async def _awaited(self) -> dict[str, Any]:
+        known = KnownCases(self.state)
+        await awaited(self.feed, known.have_ended, known.people_needed)
+        return await asyncio.to_thread(self._outcome)
+
+    def wait_for_inbox(self, timeout: float | None = None) -> list[ProposalHandle | QuestionHandle]:
+        """Wait until each case that `wait` covers has ended or needs a person, and return the `inbox`.
+
+        Args:
+            timeout: The maximum number of seconds to wait.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+        """
+        wait(self.feed, KnownCases(self.state).stand_still, timeout, lambda _: "", mentions_rejections=False)
+        return self.inbox()
+
+    def _outcome(self) -> dict[str, Any]:
+        self._connection.surroundings.warn(self.id)
+        view = self.view
+        if view.status is RunStatus.CANCELLED:
+            raise RunFailed(f"queue {self.id} is CANCELLED, with {view.cases}", {})
+        for name in failed_shared_nodes(view.state):
+            text = f"no case of queue {self.id} can begin, because {name} has failed: {view.node(name).failure}"
+            raise RunFailed(f"{text}; retry({name!r}) runs it again", {})
+        if view.cases.counts.get("failed"):
+            failed = view.cases.page(only="failed", size=MAX_NAMED)
+            errors = "; ".join(f"{case.key} in {case.stage}: {case.error}" for case in failed.cases)
+            text = f"queue {self.id} has {counted(failed.total, 'failed case')} ({errors})"
+            warn_user(safe(f"{text}. retry() runs them again, on the newest version"), UserWarning)
+        return self.results()
+
+    def __repr__(self) -> str:
+        if self._connection.feed(self.id).deleted:
+            return f"<Queue {self.id}: deleted>"
+        return safe_line(f"<Queue {self.id}: {self.status}, v{self.state.version}, {self.cases}>")
+
+
+Run._queue_type = Queue

@@ -1,0 +1,1 @@
+"""Making a queue, running its cell again, and adding cases."""

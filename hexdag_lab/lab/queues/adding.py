@@ -1,0 +1,58 @@
+"""Sends cases to a queue, from any process."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from ...core.base.errors import HexdagError, Refused
+from ...core.base.wording import counted, first_few
+from ...core.machine import messages as ms
+from ...core.machine.queues.table import queue_of
+from ...core.runs.value import Kept
+from ...runtime.artifacts.shipping import Shipping
+from ...worker.queues.offers import batches, new_cases
+from ...worker.results.stored import as_blob
+from ...worker.steps.dry_guards import is_loading_dry_run
+from ...worker.steps.dry_listing import dry_scope, is_dry_child
+from ..connection.connection import Connection
+from ..results import warn_user
+
+MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
+MAX_BATCH = 500_000  #: bytes of one command, so that running cases get their turn between two
+
+
+def add_cases(connection: Connection, name: str, cases: Mapping[str, Any], *, done: bool = False) -> list[str]:
+    """Return the new keys, once they are journaled. All values are checked before the first is sent."""
+    if is_loading_dry_run.is_set() or is_dry_child() or dry_scope() is not None:
+        fix = 'add them in an hx.tool, or below `if __name__ == "__main__":`'
+        raise Refused(f"a dry run cannot add real cases to queue {name}", rule="dry-run", fix=fix)
+    offered = new_cases(cases, partial(_keep, connection.shipping))
+    before = queue_of(connection.feed(name).state)
+    new: list[str] = []
+    for batch in batches(offered, min(MAX_BATCH, connection.store.limits.value)):
+        try:
+            new += connection.command(name, ms.AddCases(time.time(), connection.owner.id, batch, done))
+        except HexdagError as error:
+            if new:
+                error.add_note(f"The queue has taken {counted(len(new), 'new case')}. It is safe to add all again.")
+            raise
+    after = queue_of(connection.feed(name).state)
+    if after.changed > before.changed:
+        rows = ((before.case(key), after.case(key)) for key in cases)
+        _warn_of_flagged(name, [now.key for old, now in rows if old and now and now.has_changed > old.has_changed])
+    return new
+
+
+def _keep(shipping: Shipping, value: Any) -> Kept:
+    kept = shipping.keep(value)
+    return kept if len(kept.inline or b"") <= MAX_INLINE else shipping.seal(as_blob(kept, shipping.blobs.put))
+
+
+def _warn_of_flagged(name: str, keys: list[str]) -> None:
+    if keys:
+        text = f"queue {name} has begun {first_few(keys, 5)} with another value, and a known key never starts again"
+        advice = 'To handle each new message, put its id into the key, as in key=("ticket", "message")'
+        warn_user(f"{text}. {advice}", UserWarning)

@@ -1,0 +1,145 @@
+"""The cell of a queue runs again: makes, revises or withdraws its proposal, and says which version runs."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ...core.base.errors import AlreadyDecided, DagError, HexdagError
+from ...core.base.wording import listed
+from ...core.dag.changeset import Changeset
+from ...core.dag.dag import Dag
+from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, merge_cell
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
+from ...core.runs.value import Kept
+from ...runtime.journal import store_schema
+from ..connection.connection import Connection
+from ..connection.owner_names import namespaces_of
+from ..notebook.graph_update import content
+from ..notebook.live_graph import edit_status
+from ..notebook.live_inputs import value_digest
+from ..proposal import ProposalHandle, submit
+
+
+class CellStatus(NamedTuple):
+    """What a call of `Lab.queue` has found.
+
+    Attributes:
+        text: Which version runs, and what has become of the cell's edits.
+        proposal: The id of the proposal with these edits; empty if there is none.
+        conflicts: The nodes that both the cell and the queue have changed.
+        behind: The nodes that only the queue has changed, or has taken back.
+        differs: Whether the queue runs anything else than the cell has.
+    """
+
+    text: str
+    proposal: str = ""
+    conflicts: tuple[str, ...] = ()
+    behind: tuple[str, ...] = ()
+    differs: bool = False
+
+
+class _LastCall(NamedTuple):
+    """What the journal cannot tell: that the cell has taken a version, and that a person has withdrawn its proposal."""
+
+    agreed: dict[str, int]
+    proposal: str
+
+
+def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
+    """Propose what has changed since the last call. Without `dag` or `inputs`, the queue keeps its own."""
+    state, last = connection.feed(name).state, _load(connection, name)
+    own = [proposal for proposal in state.proposals.values() if proposal.follows == CELL]
+    kept: Mapping[str, Kept] = state.inputs
+    if inputs is not None:
+        kept = {key: _keep(connection, state, own, key, value) for key, value in inputs.items()}
+    cell = QueueContent(state.dag if dag is None else dag, kept)
+    merge = merge_cell(state, cell, last.agreed, [proposal for proposal in own if _is_turned_down(proposal, last)])
+    lines = list(_describe(name, merge))
+    try:  # half of an edit could break real cases, so a conflict holds back all of it
+        change = change_of(state, cell, [] if merge.conflicts else merge.edited)
+    except DagError as error:
+        change = Changeset.on(state.dag)
+        lines.append(f"Nothing is proposed, because your edits do not fit the rest of the queue: {error}.")
+    id_ = _update_proposal(connection, name, change, own)
+    given = [part for part in merge.same if (inputs if part.startswith(INPUT) else dag) is not None]
+    agreed = last.agreed | dict.fromkeys(given, state.version)
+    is_still_refused = last.proposal in merge.rejected.values()
+    _save(connection, name, _LastCall(agreed, last.proposal if is_still_refused else id_))
+    connection.names.share(name, namespaces_of(cell.dag.nodes.values()))
+    state = connection.feed(name).state
+    if id_:
+        lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
+    text = "\n".join([f"Queue {name} runs v{state.version}.", *lines])
+    return CellStatus(text, id_, _nodes(merge.conflicts), _nodes([*merge.behind, *merge.reverted]), bool(lines))
+
+
+def _nodes(parts: list[str]) -> tuple[str, ...]:
+    return tuple(part for part in parts if not part.startswith(INPUT))
+
+
+def _is_turned_down(proposal: Proposal, last: _LastCall) -> bool:
+    if proposal.state is ProposalState.WITHDRAWN:
+        return proposal.id == last.proposal
+    return proposal.state is ProposalState.REJECTED and bool(proposal.ballots)  # a failed check may pass next time
+
+
+def _keep(connection: Connection, state: RunState, own: list[Proposal], name: str, value: Any) -> Kept:
+    """Store an input, or find an equal one. The pickle of an unchanged set differs after a restart."""
+    kept = connection.shipping.keep(value)
+    earlier = [version.inputs.get(name) for version in reversed(state.versions)]
+    earlier += [proposal.changeset.inputs.get(name) for proposal in own]
+    if kept in earlier:
+        return kept
+    digest = value_digest(value)
+    for old in dict.fromkeys(filter(None, earlier)):
+        with suppress(HexdagError):  # it was pruned, or its class is gone
+            if old.codec == kept.codec and value_digest(connection.shipping.read(old)) == digest:
+                return old
+    return kept
+
+
+def _update_proposal(connection: Connection, name: str, change: Changeset, own: list[Proposal]) -> str:
+    """Return the id of the cell's one open proposal, which then has this change; empty if there is no change."""
+    owner = connection.owner.id
+    waiting = next((proposal for proposal in own if not proposal.terminal and proposal.by == owner), None)
+    if change.empty:
+        if waiting is not None:
+            with suppress(AlreadyDecided):
+                ProposalHandle(connection, name, waiting.id).withdraw(reason="the cell no longer has this change")
+        return ""
+    if waiting is not None and content(waiting.changeset) == content(change):
+        return waiting.id
+    shipped = connection.shipping.changeset(change)
+    revises = "" if waiting is None else waiting.id
+    return submit(connection, name, shipped, by=owner, reason=AS_IN + CELL, in_reply_to=revises, notebook=CELL).id
+
+
+def _describe(name: str, merge: CellMerge) -> Iterator[str]:
+    queue = f"lab.queue({name!r})"
+    take = f"Take this version, as with {queue}.pull(FILE)"
+    if merge.conflicts:
+        yield f"Nothing is proposed, because both you and the queue have changed {listed(merge.conflicts)}."
+        yield f"{take}, run this again, and then repeat your edit. {queue}.reload(NODE) proposes yours instead."
+    if merge.behind:
+        yield f"It has an approved change of {listed(merge.behind)}, which your code lacks. {take}."
+    for id_ in dict.fromkeys(merge.rejected.values()):
+        parts = listed([part for part, proposal in merge.rejected.items() if proposal == id_])
+        again = f"{queue}.propose(lab.proposal({id_!r}).changeset)"
+        yield f"Your change of {parts} was turned down in {id_}. To propose it again, call {again}."
+    for number in dict.fromkeys(merge.reverted.values()):
+        parts = listed([part for part, version in merge.reverted.items() if version == number])
+        yield f"Your change of {parts} was reverted. To bring it back, call {queue}.revert(to={number})."
+
+
+def _load(connection: Connection, name: str) -> _LastCall:
+    found = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
+    return _LastCall({}, "") if found is None else _LastCall(**json.loads(found.data))
+
+
+def _save(connection: Connection, name: str, call: _LastCall) -> None:
+    data = json.dumps(call._asdict()).encode()
+    connection.in_store(lambda store: store.commit({}, {store_schema.queue_cell(name): data}))

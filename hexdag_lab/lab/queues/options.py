@@ -1,0 +1,52 @@
+"""Checks the arguments of `Lab.queue`, for a new queue and for one that exists."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from math import inf
+from typing import Any
+
+from ...core.base.errors import Refused, UnboundParameter
+from ...core.dag.dag import Dag
+from ...core.dag.node import NodeRef, name_of
+from ...core.machine.queues.graph_rules import find_source, graph_problem
+from ...core.machine.state import RunState
+from ...core.runs.cases import QueueTerms
+from ..inputs import missing_inputs
+
+
+def check_is_queue(state: RunState) -> None:
+    if state.queue is None:
+        text = f"{state.run} is {'a dry run' if state.dry_run else 'an ordinary run'}, and cannot become a queue"
+        raise Refused(text, rule="queue", fix=f"give lab.queue another name, or open it with lab.attach({state.run!r})")
+
+
+def checked_terms(
+    dag: Dag, old: QueueTerms | None, *, source: NodeRef | None, every: float | None, concurrency: int | None
+) -> QueueTerms:
+    """Return the terms for a graph. An option that is not given stays as it was."""
+    if concurrency is not None and (type(concurrency) is not int or concurrency < 1):
+        raise ValueError(f"concurrency must be a whole number, 1 or more, not {concurrency!r}")
+    if every is not None and (type(every) not in (int, float) or not 0 < every < inf):
+        raise ValueError(f"every must be a number of seconds above 0, not {every!r}")
+    terms = old or QueueTerms(find_source(dag) if source is None else name_of(source))
+    if source is not None and name_of(source) != terms.source:
+        text = f"the cases of this queue come from {terms.source!r}, and that cannot change"
+        raise Refused(text, rule="queue", fix="keep that name, or make a queue with another name")
+    if (problem := graph_problem(dag, terms.source)) is not None:
+        raise problem
+    if every is not None and terms.source not in dag:
+        fix = f"add a node {terms.source} that returns the cases as a dict, or leave out every= and call add"
+        raise Refused(f"every= polls a node, but {terms.source!r} is an input", rule="queue", fix=fix)
+    every = terms.every if every is None else float(every)
+    return replace(terms, every=every, concurrency=concurrency or terms.concurrency)
+
+
+def with_source(dag: Dag, inputs: Mapping[str, Any], source: str) -> dict[str, Any]:
+    """Return the inputs of an ordinary run without cases. Raises `UnboundParameter` if another one is missing."""
+    given = dict(inputs) if source in dag else {**inputs, source: {}}
+    if missing := missing_inputs(dag, given):
+        node, name = missing[0]
+        raise UnboundParameter(f"input {name!r} is missing: {node} needs it; give lab.queue inputs={{{name!r}: …}}")
+    return given

@@ -1,0 +1,31 @@
+"""The members of `Run` that have no meaning for a queue or for its stages, and what to do instead."""
+
+from __future__ import annotations
+
+from ...core.base.errors import Refused
+from ...core.dag.node import NodeRef, name_of
+from ...core.machine.queues.table import is_stage
+from ...core.machine.state import RunState
+
+_DRY_RUN = "give some cases to a dry run, as in lab.start(dag, inputs=…, dry_run=True)"
+_READ_A_CASE = "cases[key].value and cases[key].results have what it got for one case"
+INSTEAD = {
+    "follow": "develop in lab.live(name, dry_run=True), and call lab.queue again to propose your edits",
+    "fork": _DRY_RUN,
+    "improve": "study an ordinary run of some cases, and call lab.queue again with the better code",
+    "try_out": _DRY_RUN,
+    "items": "read cases, or cases.to_pandas()",
+    "rerun": "retry(items=[…]) runs failed cases again. To handle a done case once more, add it under a new key",
+    "set_result": "end a case with cancel(items=[…]), or record one with add(…, done=True)",
+    "migrate": "lab.drain(worker) moves its cases to other workers",
+    "inputs": _READ_A_CASE,
+    "debug": f"call its function yourself: {_READ_A_CASE}",
+}
+
+
+def refuse_in_queue(state: RunState, member: str, node: NodeRef | None = None) -> None:
+    """Raise `Refused` if the run is a queue. With a node, only if that is a stage."""
+    if state.queue is None or (node is not None and not is_stage(state, name_of(node))):
+        return
+    what = f"the queue {state.run}" if node is None else f"{name_of(node)}, a stage of the queue {state.run}"
+    raise Refused(f"{member} is not available for {what}", rule="queue", fix=INSTEAD[member])

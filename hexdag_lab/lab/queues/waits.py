@@ -1,0 +1,100 @@
+"""`KnownCases`: when a wait for a queue is over. A queue never ends, so a wait covers only the cases known so far."""
+
+from __future__ import annotations
+
+from ...core.machine.proposals.apply_proposal import missing_votes
+from ...core.machine.questions.questions import unanswered
+from ...core.machine.queues.table import graph_of, queue_of
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import ProposalState
+from ...core.runs.cases import CaseState
+from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ..waiting import has_busy_agents, needed, to_answer
+
+
+class KnownCases:
+    """The cases at the start of a wait, with those of a poll under way. Its tests run for each new state."""
+
+    def __init__(self, state: RunState) -> None:
+        self._start = state
+        self._total: int | None = None
+        self._witness = ""
+        self.has_polled(state)
+
+    def has_polled(self, state: RunState) -> bool:
+        if self._total is None and not _is_polling(state, self._start):
+            self._total = queue_of(state).total
+        return self._total is not None
+
+    def have_ended(self, state: RunState) -> bool:
+        """Whether they are done, failed or cancelled, or none can begin because a node above the stages has failed."""
+        if state.resting:
+            return True
+        if not self.has_polled(state) or self._is_any(state, "running") or _has_shared_work(state):
+            return False
+        if self._is_any(state, "waiting", "asking") and not failed_shared_nodes(state):
+            return False
+        return not _are_agents_busy(state)
+
+    def stand_still(self, state: RunState) -> bool:
+        """Whether all that is left of them waits for a person."""
+        if state.resting:
+            return True
+        has_polled = self.has_polled(state)
+        if (self._is_any(state, "running") and state.short is None) or _are_agents_busy(state):
+            return False
+        if state.status is RunStatus.PAUSED or failed_shared_nodes(state) or _has_asking_shared_node(state):
+            return True
+        return has_polled and not self._is_any(state, "waiting")
+
+    def people_needed(self, state: RunState) -> str:
+        """Name the people without whom the wait cannot end; empty while anything else can go on."""
+        if self.have_ended(state) or not self.stand_still(state):
+            return ""
+        if state.status is RunStatus.PAUSED:
+            return f"{state.owner}, since the queue is paused"
+        people = [needed(state, proposal) for proposal in state.open_proposals() if proposal.call is not None]
+        people += [to_answer(state, question) for question in state.open_questions()]
+        return "; ".join(dict.fromkeys(people)) if all(people) else ""
+
+    def _is_any(self, state: RunState, *states: CaseState) -> bool:
+        queue = queue_of(state)
+        if not any(map(queue.count, states)):
+            return False
+        if self._total is None or self._total == queue.total:
+            return True
+        witness = queue.cases.get(self._witness)
+        if witness is None or witness.state not in states:  # the newest one ends last, so the table is rarely scanned
+            known = (case for case in queue.cases.values() if case.state in states and case.number < self._total)
+            witness = max(known, key=lambda case: case.number, default=None)
+        self._witness = "" if witness is None else witness.key
+        return witness is not None
+
+
+def failed_shared_nodes(state: RunState) -> list[str]:
+    """Return the failed nodes without which no case can begin."""
+    graph = graph_of(state)
+    if all(state.nodes[name].passed or state.nodes[name].state not in SETTLED for name in graph.needed):
+        return []
+    return [name for name in graph.shared if state.nodes[name].state is NodeState.FAILED]
+
+
+def _has_shared_work(state: RunState) -> bool:
+    return any(state.nodes[name].state not in SETTLED for name in graph_of(state).shared)
+
+
+def _has_asking_shared_node(state: RunState) -> bool:
+    graph = graph_of(state)
+    asking = {question.node for question in state.open_questions()}
+    return any(name in asking or list(state.steps.waiting_in(name)) for name in (graph.source, *graph.shared))
+
+
+def _is_polling(state: RunState, start: RunState) -> bool:
+    source = state.nodes.get(queue_of(state).terms.source)
+    return source is not None and source.state not in SETTLED
+
+
+def _are_agents_busy(state: RunState) -> bool:
+    if has_busy_agents(state) or unanswered(state):
+        return True
+    return any(one.state is ProposalState.CHECKING or missing_votes(one) for one in state.open_proposals())

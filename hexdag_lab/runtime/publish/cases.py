@@ -1,0 +1,260 @@
+"""`CaseList`: the cases of a queue as people, agents and screens read them. Values are loaded when they are used."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Any, NamedTuple, get_args
+
+from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.field_types import brief
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted, size
+from ...core.dag.node import NodeSpec
+from ...core.machine.queues.table import graph_of, queue_of
+from ...core.runs.cases import Case as CaseRow
+from ...core.runs.cases import CaseState
+from ...core.runs.value import DATA_CODECS, Kept
+from ...worker.queues.keys import case_key
+from .item_cells import shown_text
+from .item_frames import field_columns, frame_of
+from .step_list import RecordedStep
+
+if TYPE_CHECKING:
+    from .run_view import RunView
+
+STATES: tuple[CaseState, ...] = get_args(CaseState)
+MAX_SHOWN = 200_000  #: bytes of a value that screens read
+
+
+class Case:
+    """One case of a queue, as it was when `Queue.cases` was read.
+
+    Attributes:
+        key: Its key, which is a text.
+        state: "waiting", "running", "asking", "done", "failed" or "cancelled".
+        version: The version that it runs on; None until it has begun.
+        stage: Where it is, has failed or was cancelled; empty before its start and once it is done.
+        cost: The dollars that it has cost, in all passes.
+        is_flagged: Whether its key came again with another value, which was not handled.
+        added_at: When it arrived, in unix seconds.
+    """
+
+    def __init__(self, view: RunView, row: CaseRow) -> None:
+        self._view = view
+        self.key = row.key
+        self.state = row.state
+        self.version = row.version or None
+        self.stage = row.stage
+        self.cost = float(row.cost)
+        self.is_flagged = row.has_changed
+        self.added_at = row.added_at
+
+    @cached_property
+    def view(self) -> RunView:
+        """The run with this case's whole row, steps and calls.
+
+        :meta private:"""
+        return self._view
+
+    @property
+    def row(self) -> CaseRow:
+        """:meta private:"""
+        return queue_of(self.view.state).cases[self.key]
+
+    @property
+    def stages(self) -> tuple[str, ...]:
+        """The stages of its version, in order."""
+        return graph_of(self._view.state, self.version or 0).stages
+
+    @property
+    def finished(self) -> tuple[str, ...]:
+        """The stages that it has passed or skipped."""
+        return tuple(stage for stage in self.stages if stage in self.row.results)
+
+    @property
+    def error(self) -> str | None:
+        """Why it has failed; None if it has not."""
+        failure = self.row.failure
+        return None if failure is None else str(failure)
+
+    @property
+    def trace(self) -> str:
+        """The traceback of its error."""
+        failure = self.row.failure
+        return "" if failure is None else failure.trace
+
+    @property
+    def value(self) -> Any:
+        """What it was added with."""
+        return self._read(self.row.value)
+
+    @cached_property
+    def results(self) -> dict[str, Any]:
+        """Its own result of each stage that has made one."""
+        return {stage: self._read(kept) for stage, kept in self._kept_results().items()}
+
+    @property
+    def actions(self) -> list[RecordedStep]:
+        """Its actions that have really run, in all passes."""
+        return self.view._steps.actions(self.row.steps)
+
+    @property
+    def value_text(self) -> str:
+        """Its value for a screen: without secrets, and without reading a pickle.
+
+        :meta private:"""
+        source = queue_of(self._view.state).terms.source
+        return "" if self._is_private(source) or self._is_private(self.stages[0]) else self._text(self.row.value)
+
+    @property
+    def result_texts(self) -> dict[str, str]:
+        """Its results for a screen.
+
+        :meta private:"""
+        return {stage: self._text(kept) for stage, kept in self._kept_results().items() if not self._is_private(stage)}
+
+    def _kept_results(self) -> dict[str, Kept]:
+        results = self.row.results
+        return {stage: kept for stage in self.finished if (kept := results[stage].value) is not None}
+
+    def _read(self, kept: Kept | None) -> Any:
+        return None if kept is None else self.view._read(f"case {self.key}", 0, kept)
+
+    def _is_private(self, node: str) -> bool:
+        dag = self._view.versions[(self.version or 0) - 1].dag
+        return node in dag and _has_preview_option(dag.nodes[node])
+
+    def _text(self, kept: Kept | None) -> str:
+        if kept is None:
+            return ""
+        if kept.codec not in DATA_CODECS or kept.size > MAX_SHOWN:
+            return f"<a value of {size(kept.size)}>"
+        try:
+            return shown_text(self._read(kept))
+        except (HexdagError, OSError) as error:
+            return f"<{error}>"
+
+    def _matches(self, search: str) -> bool:
+        """Only what screens show is searched, so that a search cannot spell out a secret."""
+        if search in self.key.casefold() or search in self.value_text.casefold():
+            return True
+        return any(search in text.casefold() for text in (self.error or "", *self.result_texts.values()))
+
+    def __repr__(self) -> str:
+        where = f" in {self.stage}" if self.stage else ""
+        version = f", v{self.version}" if self.version else ""
+        error = f": {self.error}" if self.state == "failed" else ""
+        return safe_line(f"<Case {self.key}: {self.state}{where}{version}{error}>")
+
+
+def _has_preview_option(spec: NodeSpec) -> bool:
+    """A spec from the journal has that option only in its source."""
+    return spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options))
+
+
+class CasePage(NamedTuple):
+    """Some cases, and how many match in all."""
+
+    cases: list[Case]
+    total: int
+
+
+class CaseList(Mapping[str, Case]):
+    """The cases of a queue by key, in the order of their arrival. It is a snapshot, and 17 finds "17"."""
+
+    def __init__(self, view: RunView) -> None:
+        self._view = view
+        self._queue = queue_of(view.state)
+
+    def __len__(self) -> int:
+        return self._queue.total
+
+    def __iter__(self) -> Iterator[str]:
+        return chain.from_iterable(self._queue.arrivals)
+
+    def __getitem__(self, key: object) -> Case:
+        try:
+            row = self._queue.case(case_key(key))
+        except SchemaError:
+            row = None
+        if row is None:
+            raise KeyError(key)
+        return Case(self._view, row)
+
+    def find(self, key: object) -> Case:
+        """Return the case that a user has named. Raises `SchemaError`.
+
+        :meta private:"""
+        try:
+            return self[key]
+        except KeyError:
+            known = f"its newest is {self._queue.key_at(len(self) - 1)!r}" if self else "it has none yet"
+            raise SchemaError(f"queue {self._view.id} has no case {brief(key)}; {known}") from None
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """The number of cases in each state that has any."""
+        return {state: count for state in STATES if (count := self._queue.count(state))}
+
+    def page(self, *, only: str = "", search: str = "", start: int = 0, size: int = 50) -> CasePage:
+        """Return some `cases`, the newest first, and the `total` of those that match.
+
+        Args:
+            only: A state, or "flagged".
+            search: A text in the key, the value, a result or the error, in upper or lower case.
+            start: How many of them to skip.
+            size: The most that are returned.
+        """
+        totals = {"": len(self), "flagged": self._queue.changed} | dict.fromkeys(STATES, 0) | self.counts
+        if only not in totals:
+            raise ValueError(f"only must be one of {', '.join(STATES)} and flagged, not {only!r}")
+        keys: Iterable[str] = islice(self._newest_keys(only), totals[only])
+        total = totals[only]
+        if search := search.strip().casefold():
+            matching = [key for key in keys if self[key]._matches(search)]
+            keys, total = matching, len(matching)
+        return CasePage([self[key] for key in islice(keys, start, start + size)], total)
+
+    def _newest_keys(self, only: str) -> Iterable[str]:
+        queue = self._queue
+        if only in ("running", "asking", "failed"):  # these are never archived, and may be very old
+            rows = [row for row in queue.cases.values() if row.state == only]
+            return [row.key for row in sorted(rows, key=lambda row: -row.number)]
+        keys = map(queue.key_at, reversed(range(queue.total)))
+        if only == "flagged":
+            return (key for key in keys if self[key].is_flagged)
+        return (key for key in keys if not only or self[key].state == only)
+
+    def results_of(self, stage: str) -> dict[str, Any]:
+        """Return the results of one stage by key.
+
+        :meta private:"""
+        found = ((case, case._kept_results().get(stage)) for case in self.values())
+        return {case.key: case._read(kept) for case, kept in found if kept is not None}
+
+    def to_pandas(self) -> Any:
+        """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.
+
+        The fields of values and results also get columns of their own, such as "triage.category".
+        """
+        cases = list(self.values())
+        columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
+        columns["error"] = [case.error for case in cases]
+        columns["flagged"] = [case.is_flagged for case in cases]
+        columns["value"] = [case.value for case in cases]
+        columns |= field_columns("value", columns["value"])
+        stages = chain(graph_of(self._view.state).stages, *(case.stages for case in cases))
+        for stage in dict.fromkeys(stages):
+            name = f"{stage} (stage)" if stage in columns else stage
+            columns[name] = [case.results.get(stage) for case in cases]
+            columns |= field_columns(name, columns[name])
+        return frame_of(list(self), columns).rename_axis("key")
+
+    def __str__(self) -> str:
+        states = ", ".join(f"{count:,} {state}" for state, count in self.counts.items())
+        return f"{counted(len(self), 'case')}: {states}" if self else "no cases"
+
+    def __repr__(self) -> str:
+        return f"<CaseList of {self._view.id}, {self}>"

@@ -1,0 +1,47 @@
+"""Stores the values of new cases, and splits them into batches that fit into a row of the journal."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from ...core.base.errors import SchemaError
+from ...core.base.wording import size
+from ...core.runs.cases import NewCase
+from ...core.runs.value import Kept
+from ..maps.identity import UNSTABLE, ContentIds
+
+MAX_CASE = 10_000_000  #: bytes of one case's value
+CASE_OVERHEAD = 400  #: bytes of a case in a row, without its key and its value
+
+
+def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[NewCase]:
+    """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large."""
+    ids, found = ContentIds(), []
+    for key, value in cases.items():
+        try:
+            kept = keep(value)
+        except SchemaError as error:
+            raise SchemaError(f"case {key!r}: {error}") from error
+        if kept.size > MAX_CASE:
+            problem = f"case {key!r} has {size(kept.size)}, and the limit is {size(MAX_CASE)}"
+            raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
+        digest = ids.of(value)
+        found.append(NewCase(key, kept, "" if digest.startswith(UNSTABLE) else digest))
+    return found
+
+
+def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase, ...]]:
+    batch: list[NewCase] = []
+    used = 0
+    for case in cases:
+        # A command from another process is JSON within JSON, which escapes each backslash twice more.
+        needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * len(case.value.inline or b"")
+        if batch and used + needed > max_bytes:
+            yield tuple(batch)
+            batch, used = [], 0
+        batch.append(case)
+        used += needed
+    if batch:
+        yield tuple(batch)
