@@ -20,8 +20,9 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import Any
 
 from cloudpickle import cloudpickle as inner
 
@@ -44,9 +45,16 @@ _ADDRESS = re.compile(r"\w*(_URL|_API_BASE|_ENDPOINT|OLLAMA_HOST)")
 _MAX_SHARED = 256  #: clients that a process keeps for further nodes
 
 
-class _Building(NamedTuple):
+@dataclass
+class _Building:
+    """One load of code. `assigned`: what its `setup=` has assigned, by module; `namespaces`: those of its recipes."""
+
     scope: str
     builtins: Mapping[str, Any]
+    has_setup: bool = False
+    is_over: bool = False
+    assigned: dict[str, dict[str, Any]] = field(default_factory=dict)
+    namespaces: list[dict[str, Any]] = field(default_factory=list)
 
 
 _building: ContextVar[_Building | None] = ContextVar("hexdag_lab_building", default=None)
@@ -61,7 +69,8 @@ def reduced(recipe: ClientRecipe, reading: Reading) -> tuple[Any, ...]:
         walk = FullDigest(recipe, reading)
         fingerprint = _fingerprint(recipe, walk)
         is_shared = is_shared and not agents_reached(walk)
-    return ClientRecipe, (recipe.steps, recipe.result, recipe.module, recipe.package, is_shared, fingerprint)
+    fields = recipe.steps, recipe.result, recipe.module, recipe.package, is_shared, fingerprint
+    return ClientRecipe, fields, {"is_strict": True} if recipe.is_strict else None
 
 
 def _fingerprint(recipe: ClientRecipe, walk: FullDigest) -> bytes:
@@ -73,13 +82,31 @@ def _fingerprint(recipe: ClientRecipe, walk: FullDigest) -> bytes:
 
 
 @contextmanager
-def building(scope: str, own_builtins: Mapping[str, Any] | None) -> Iterator[None]:
+def building(scope: str, own_builtins: Mapping[str, Any] | None, *, has_setup: bool) -> Iterator[None]:
     """While this is active, clients are built for the run `scope`. `own_builtins` import the modules that were sent."""
-    token = _building.set(_Building(scope, own_builtins or vars(builtins)))
+    place = _Building(scope, own_builtins or vars(builtins), has_setup)
+    token = _building.set(place)
     try:
         yield
     finally:
+        place.is_over = True  # a thread that was started meanwhile may keep the context
         _building.reset(token)
+
+
+def is_building() -> bool:
+    """Return whether the caller is a node's `setup=`, or builds its globals."""
+    place = _building.get()
+    return place is not None and not place.is_over
+
+
+def give_to_recipes(module: str, name: str, value: Any) -> None:
+    """Let statements that run again, and the tools that they define, see a global that `setup=` has assigned."""
+    place = _building.get()
+    assert place is not None
+    place.assigned.setdefault(module, {})[name] = value
+    for names in place.namespaces:
+        if names["__name__"] == module:
+            names[name] = value
 
 
 def building_scope() -> str:
@@ -95,8 +122,9 @@ def build(recipe: ClientRecipe) -> Any:
     place = _building.get() or _Building("", vars(builtins))
     key = place.scope, recipe.fingerprint, environment_digest()
     with _lock:
-        recipe.client = _shared[key] if key in _shared else _run(recipe, place.builtins)
-        if recipe.is_shared:
+        is_shared = recipe.is_shared and not place.has_setup  # which may configure it for one node
+        recipe.client = _shared[key] if is_shared and key in _shared else _run(recipe, place)
+        if is_shared:
             _shared[key] = recipe.client
             _shared.move_to_end(key)
         if len(_shared) > _MAX_SHARED:
@@ -106,9 +134,11 @@ def build(recipe: ClientRecipe) -> Any:
     return recipe.client
 
 
-def _run(recipe: ClientRecipe, own_builtins: Mapping[str, Any]) -> Any:
+def _run(recipe: ClientRecipe, place: _Building) -> Any:
     """Run the steps of a recipe in globals of their own, and return its result."""
-    names = {"__name__": recipe.module, "__package__": recipe.package, "__builtins__": own_builtins}
+    names = {"__name__": recipe.module, "__package__": recipe.package, "__builtins__": place.builtins}
+    names |= place.assigned.get(recipe.module, {})
+    place.namespaces.append(names)
     for step in recipe.steps:
         if isinstance(step, Variable):
             names[step.name] = build(step.value) if isinstance(step.value, ClientRecipe) else step.value
@@ -119,7 +149,8 @@ def _run(recipe: ClientRecipe, own_builtins: Mapping[str, Any]) -> Any:
             exec(compile(step, file, "exec", dont_inherit=True), names)
         except Exception as error:  # the user's statement may raise anything
             text = f"`{recipe.result}` cannot be made on this worker ({type(error).__name__}: {error})"
-            raise ClientNotBuilt(f"{text}; give the worker the packages, files and variables that it needs") from None
+            fix = "give the worker the packages, files and variables that it needs, or make it in the node's setup="
+            raise ClientNotBuilt(f"{text}; {fix}") from None
     client = eval(recipe.result, names)
     for value in (client, *names.values()):  # a tool may use a client that was made here, too
         if value is client or library_of(value):

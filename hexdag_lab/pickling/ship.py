@@ -5,7 +5,8 @@ earlier import. Installed packages are pickled by name. So is a helper module th
 such as a lock. The files of own modules that the code imports, by name or inside a function, follow the pickle. Workers
 that do not have the user's folders load them from there: see `sent_modules`.
 
-A model client travels as the statements that make it: see `clients`.
+A model client travels as the statements that make it: see `clients`. So does any other global that cannot be pickled.
+A worker checks its copy against facts about the original: see `comparison`.
 """
 
 from __future__ import annotations
@@ -14,13 +15,14 @@ import dataclasses
 import inspect
 import io
 import json
+import operator
 import re
 import sys
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextvars import ContextVar
-from functools import lru_cache, singledispatch
+from functools import lru_cache, partial, singledispatch
 from hashlib import sha256
 from itertools import chain
 from pickle import PicklingError
@@ -34,7 +36,14 @@ from cloudpickle import cloudpickle as inner
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
 from ..core.dag.code import own_code
-from ..core.dag.code.identity.clients.finding import NO_VARIABLE, Unbuildable, import_of_agent, recipe_of
+from ..core.dag.code.assigned_globals import assigned_globals
+from ..core.dag.code.identity.clients.finding import (
+    NO_VARIABLE,
+    Unbuildable,
+    import_of_agent,
+    recipe_in_module,
+    recipe_of,
+)
 from ..core.dag.code.identity.clients.libraries import (
     has_client,
     is_client,
@@ -43,15 +52,19 @@ from ..core.dag.code.identity.clients.libraries import (
     library_of,
 )
 from ..core.dag.code.identity.clients.recipe import ClientRecipe
+from ..core.dag.code.identity.clients.unpicklable import is_instance
 from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.identity.live_objects import is_live
 from ..core.dag.code.identity.reading import Reading
-from ..core.dag.code.references import globals_of, module_of
+from ..core.dag.code.references import globals_of, is_own_code, module_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
+from .comparison import Fact, compare, facts_of
+from .global_objects import Part
 from .loop_connections import separate_by_loop
+from .node_setup import Supervise, advise_setup, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .traits import Traits, agents_in_modules, find_traits
@@ -62,13 +75,15 @@ _MODULES = b"hexdag-modules-1\n"  #: the same for the files of modules, which st
 _ASYNC = b"hexdag-async-1\n"  #: the same for an async function; it stands between the files and the text
 _VARIABLES = b"hexdag-variables-1\n"  #: the same for the variables that model clients need, before the files
 _TRAITS = b"hexdag-traits-1\n"  #: the same for `Traits`, before the variables
+_FACTS = b"hexdag-facts-1\n"  #: the same for facts about the originals of its globals, before the traits
+_SETUP = b"hexdag-setup-1\n"  #: after the header, if a pickle of `setup=` comes before that of the code
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
 _OF_A_LIMIT = re.compile(r"_thread\.(lock|RLock)|(Lock|Semaphore) objects|EventLoop")  #: in the errors of `pickle`
-_ADVICE = "create connections and open files inside the function"
+_ADVICE = "create connections and open files inside the function, or in one that is named in @hx.node(setup=…)"
 _ADVICE_FOR_LIMITS = (
-    "create a connection inside the function, but replace a lock or semaphore by concurrency=N on a map, or by "
-    'exclusive="NAME" on nodes that must take turns'
+    "create a connection inside the function, or in one that is named in @hx.node(setup=…), but replace a lock or "
+    'semaphore by concurrency=N on a map, or by exclusive="NAME" on nodes that must take turns'
 )
 
 
@@ -88,6 +103,7 @@ class Loaded(NamedTuple):
     brought: Classes = MappingProxyType({})  # those that the pickle included, by module and name
     preview: Any = None  # as in `NodeSpec`
     sample: Callable[..., Any] | None = None
+    setup: Callable[[], Any] | None = None
 
     def with_classes(self, classes: Mapping[tuple[str, str], type]) -> Loaded:
         """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
@@ -125,7 +141,9 @@ def pack(spec: NodeSpec) -> bytes:
     """A node's code as bytes. Raises `SchemaError` if it cannot be pickled."""
     callbacks = [callback and callback.fn for callback in (spec.when, spec.on_error)]
     wanted = [spec.when is not None, spec.on_error is not None]
-    if spec.fn is None or [fn is not None for fn in callbacks] != wanted:
+    setup = None if spec.setup is None else spec.setup.fn
+    lacks_setup = spec.setup is not None and setup is None
+    if spec.fn is None or lacks_setup or [fn is not None for fn in callbacks] != wanted:
         raise SchemaError(
             f"node {spec.name!r} has no function; read the graph with a catalog: Dag.from_json(text, catalog)"
         )
@@ -133,10 +151,10 @@ def pack(spec: NodeSpec) -> bytes:
     parts: tuple[Any, ...] = (spec.fn, *models, *(callbacks if any(wanted) else ()))
     if classes := classes_of(spec):
         parts = Loaded(*parts).with_classes(classes)
-    if spec.preview is not None or spec.sample is not None:
-        parts = Loaded(*parts)._replace(preview=spec.preview, sample=spec.sample)
+    if spec.preview is not None or spec.sample is not None or setup is not None:
+        parts = Loaded(*parts)._replace(preview=spec.preview, sample=spec.sample, setup=setup)
     mark = _appendix(b"1", _ASYNC) if is_async(spec.fn) else b""
-    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data) + mark + _source_of(spec.fn)
+    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data, setup=setup) + mark + _source_of(spec.fn)
 
 
 def function_text(fn: Any) -> str:
@@ -203,8 +221,18 @@ def _variables_text(data: bytes) -> tuple[bytes, int]:
 
 def traits_of(data: bytes) -> Traits | None:
     """The traits of packed code; None if it has no client or agent, or is from an earlier release."""
-    text = _last_appendix(data, _TRAITS, _variables_text(data)[1])[0]
+    text = _traits_text(data)[0]
     return Traits(**json.loads(text)) if text else None
+
+
+def _traits_text(data: bytes) -> tuple[bytes, int]:
+    return _last_appendix(data, _TRAITS, _variables_text(data)[1])
+
+
+def facts_in(data: bytes) -> list[Fact]:
+    """What the globals of packed code were like when it was packed."""
+    text = _last_appendix(data, _FACTS, _traits_text(data)[1])[0]
+    return [Fact(*row) for row in json.loads(text)] if text else []
 
 
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
@@ -212,19 +240,19 @@ def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
     return {(value.of, value.code): value.cls for value in objects_in(spec.data) if value.cls is not None}
 
 
-def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
+def pack_value(value: Any, what: str, *, given: Any = None, setup: Any = None) -> bytes:
     """Functions and everything they need, as bytes. Errors call it `what`. Strings in `given` may name globals."""
     parts = value if isinstance(value, tuple) else (value,)
     own = frozenset(own_modules())
-    named = own & {getattr(part, "__module__", None) or "" for part in parts}
+    named = own & {getattr(part, "__module__", None) or "" for part in parts if part is not setup}
+    if setup is not None:  # a copy of a module would not see what its own functions assign
+        own -= {module for module, _ in assigned_globals(setup)} - named
     own -= _with_used_clients(value, own - named)
     try:
         try:
-            body = _pickled(value, own, given, imports_agents=named == own)
+            body = _pickled(value, own, given, setup, imports_agents=named == own)
         except Exception:  # pickling runs users' code, which may raise anything
-            if named == own:
-                raise
-            body = _pickled(value, named, given, imports_agents=True)
+            body = _pickled(value, named, given, setup, imports_agents=True, is_last_try=True)
     except (_RefusedClient, _LostMark) as error:
         raise SchemaError(f"{what} cannot be sent to a worker: {error}") from None
     except Exception as error:  # as above
@@ -274,10 +302,17 @@ def is_packed(data: bytes) -> bool:
     return data.startswith(_HEADER)
 
 
-def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None = None, scope: str = "") -> Any:
+def unpack(
+    data: bytes,
+    digest: str,
+    classes: dict[tuple[str, str], type] | None = None,
+    scope: str = "",
+    supervise: Supervise | None = None,
+) -> Any:
     """The packed value. Raises `SchemaError` unless its blob has that SHA-256 and comes from the same Python version.
 
-    The classes that the pickle includes are added to `classes`. They are not shared with another `scope`."""
+    The classes that the pickle includes are added to `classes`. They are not shared with another `scope`.
+    A node's `setup=` runs only with `supervise`."""
     if sha256(encrypted_code.to_blob(data)).hexdigest() != digest:
         raise SchemaError("the code of this node is damaged: its bytes do not match the hash that was approved")
     data = encrypted_code.without_key(data)
@@ -294,7 +329,13 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
         if running is not None and (files := modules_in(data)):
             modules = sent_modules.SentModules.of(running.scope, files)
         unpickler = Unpickler(file, scope=scope) if modules is None else _Unpickler(file, scope, modules)
-        with clients.building(scope, None if modules is None else modules.builtins):
+        has_setup = data.startswith(_SETUP, len(_HEADER) + len(_PYTHON) + 1)
+        with clients.building(scope, None if modules is None else modules.builtins, has_setup=has_setup):
+            if has_setup:
+                file.seek(len(_SETUP))
+                setup = unpickler.load()
+                if supervise is not None:
+                    run_setup(setup, supervise)
             found = unpickler.load()
         if variables_in(data) is not None:
             _prepare_imported_clients(data, modules)
@@ -344,11 +385,13 @@ class _Unpickler(Unpickler):
 class RunCode(NamedTuple):
     """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for.
 
-    `stand_in` can set the environment variables that its model clients need and this process lacks."""
+    `stand_in` can set the environment variables that its model clients need and this process lacks. `warn` gets
+    each difference between the globals and their originals that does not fail the node."""
 
     scope: str
     on_load: Callable[[Loaded, bytes], None]
     stand_in: Callable[[clients.ClientVariables], None] | None = None
+    warn: Callable[[str], None] = lambda text: None
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -362,7 +405,7 @@ class _Loaded:
         self._found: OrderedDict[tuple[str, str, bytes], Loaded] = OrderedDict()
         self._lock = threading.Lock()
 
-    def __call__(self, data: bytes, digest: str) -> Loaded:
+    def __call__(self, data: bytes, digest: str, supervise: Supervise = operator.call) -> Loaded:
         """The code of a node, loaded once for each run, so that no run sees the globals of another."""
         run = run_code.get()
         variables = variables_in(data) or {}
@@ -372,10 +415,14 @@ class _Loaded:
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
             # Else a retry would continue the failed attempt's conversation, if it came to the same worker.
-            if found is None or (run is not None and (traits_of(data) or Traits()).agent):
+            # And `setup=` runs for each attempt, because another node may have undone its work.
+            if found is None or (run is not None and (found.setup or (traits_of(data) or Traits()).agent)):
+                unlocked = None if run is None else partial(self._unlocked, supervise)
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
-                    found = Loaded(*unpack(data, digest, classes, key[0]))
+                    found = Loaded(*unpack(data, digest, classes, key[0], unlocked))
+                if run is not None:
+                    _compare_with_original(found, data, run)
                 found = self._found[key] = found._replace(
                     parameters=parameters_of(found.fn), has_safe_points=has_safe_points(found.fn), brought=classes
                 )
@@ -390,7 +437,22 @@ class _Loaded:
         """Another copy of code that is loaded, with globals of its own."""
         run = run_code.get()
         with self._lock:
-            return Loaded(*unpack(data, digest, scope="" if run is None else run.scope))
+            return Loaded(
+                *unpack(
+                    data,
+                    digest,
+                    scope="" if run is None else run.scope,
+                    supervise=partial(self._unlocked, operator.call),
+                )
+            )
+
+    def _unlocked(self, supervise: Supervise, setup: Callable[[], None]) -> None:
+        """A `setup=` that hangs must not keep other nodes from loading their code."""
+        self._lock.release()
+        try:
+            supervise(setup)
+        finally:
+            self._lock.acquire()
 
     def forget(self, loaded: Loaded) -> None:
         """Drop some code and all that shares a class with it, so that the next attempts get new copies."""
@@ -402,6 +464,15 @@ class _Loaded:
 
 
 load = _Loaded(256)
+
+
+def _compare_with_original(loaded: Loaded, data: bytes, run: RunCode) -> None:
+    facts = facts_in(data)
+    if run.stand_in is not None:  # a sandbox gets no server
+        facts = [fact for fact in facts if fact.kind != "address"]
+    if facts:
+        for text in compare(tuple(loaded), facts):
+            run.warn(text)
 
 
 _CACHED: Any = type(lru_cache(len))
@@ -416,12 +487,17 @@ class _LostMark(PicklingError):
 
 
 class _Pickler(Pickler):
-    def __init__(self, file: io.BytesIO, given: Any, *, imports_agents: bool = True) -> None:
+    def __init__(
+        self, file: io.BytesIO, given: Any, reading: Reading, *, imports_agents: bool = True, is_last_try: bool = True
+    ) -> None:
         super().__init__(file, protocol=5)
         self._given = given
-        self._reading = Reading()
+        self._reading = reading
+        self._is_last_try = is_last_try
+        self.rebuilt: list[ClientRecipe] = []  #: the strict recipes so far
         self._imports_agents = imports_agents  # the last resort for one that an own module makes
         self.has_clients = self.has_agents = False
+        self.has_objects = False  #: without any, the copy cannot differ
         self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
         self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
@@ -455,6 +531,9 @@ class _Pickler(Pickler):
         if isinstance(obj, FunctionType) and by_value:  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
             slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
+            for module, name in self._reading.left_out:
+                if module == module_of(obj):
+                    slots["__globals__"].pop(name, None)
             self._variables += slots["__globals__"].items()
         return reduced
 
@@ -465,11 +544,16 @@ class _Pickler(Pickler):
                 self.imported.update(module_files.imported_by(text, obj.package))
             self._variables += obj.variables
             return clients.reduced(obj, self._reading)
+        self.has_objects = self.has_objects or is_instance(obj)
         self.has_agents = self.has_agents or keeps_conversation(obj)
         recipe = recipe_of(obj, self._reading)
         if recipe is None and self._imports_agents:
             recipe = import_of_agent(obj, self._reading)
+        if recipe is None and self._is_last_try:
+            recipe = recipe_in_module(obj, self._reading, cloudpickle.list_registry_pickle_by_value())
         if isinstance(recipe, ClientRecipe):
+            if recipe.is_strict:
+                self.rebuilt.append(recipe)
             self.has_clients = True
             return clients.build, (recipe,)
         self.refused = self.refused or recipe
@@ -484,7 +568,7 @@ class _Pickler(Pickler):
         for name, value in sorted(latest_first, key=lambda variable: callable(variable[1])):
             try:
                 if not isinstance(value, ModuleType):
-                    _Pickler(io.BytesIO(), None).dump(value)
+                    _Pickler(io.BytesIO(), None, self._reading).dump(value)
             except Exception:  # pickling runs users' code
                 return name
         return ""
@@ -549,16 +633,23 @@ def _rebuild(fn: Any, options: dict[str, Any], name: str) -> Node[..., Any]:
 _registering = threading.Lock()
 
 
-def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: bool) -> bytes:
+def _pickled(
+    value: Any, modules: Collection[str], given: Any, setup: Any, *, imports_agents: bool, is_last_try: bool = False
+) -> bytes:
     """The pickle of a value, with the functions and classes of these modules by value, and the files it imports."""
     buffer = io.BytesIO()
-    pickler, running = _Pickler(buffer, given, imports_agents=imports_agents), sent_modules.current.get()
+    reading = Reading() if setup is None else Reading(assigned_globals(setup))
+    pickler = _Pickler(buffer, given, reading, imports_agents=imports_agents, is_last_try=is_last_try)
+    running = sent_modules.current.get()
     with _registering:  # cloudpickle's registry is global
         registered = cloudpickle.list_registry_pickle_by_value()
         new = [sys.modules[name] for name in sorted(modules) if name in sys.modules and name not in registered]
         for module in new:
             cloudpickle.register_pickle_by_value(module)
         try:
+            if setup is not None:
+                buffer.write(_SETUP)
+                pickler.dump(setup)
             pickler.dump(value)
         except Exception as error:  # pickling runs users' code
             if pickler.refused is not None:
@@ -574,10 +665,24 @@ def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: 
     has_clients = pickler.has_clients or bool(_with_clients(files))
     about_clients = b""
     if has_clients or pickler.has_agents or agents_in_modules(files):
-        walk = _finished_walk(value, Reading())
+        walk = _finished_walk((value, pickler.rebuilt), reading)
         about_clients = _appendix(json.dumps(find_traits(walk, files)._asdict()).encode(), _TRAITS)
         about_clients += _appendix(_variables_for(walk) if has_clients else b"", _VARIABLES)
-    return buffer.getvalue() + about_clients + _appendix(module_files.dumps(files), _MODULES)
+    facts = b""
+    if pickler.has_objects:
+        rebuilt = {id(recipe.client) for recipe in pickler.rebuilt}
+        rows = facts_of(value, setup, partial(_is_copied, modules, reading.left_out), rebuilt)
+        facts = _appendix(json.dumps(rows).encode() if rows else b"", _FACTS)
+    return buffer.getvalue() + facts + about_clients + _appendix(module_files.dumps(files), _MODULES)
+
+
+def _is_copied(modules: Collection[str], left_out: Collection[tuple[str, str]], part: Part) -> bool:
+    """Whether a worker gets a part from the pickle, and not from an import or from `setup=`."""
+    if part.holder is None and any(name == part.name for _, name in left_out):
+        return False
+    if issubclass(type(part.value), FunctionType | type) and is_own_code(part.value):
+        return module_of(part.value) == "__main__" or module_of(part.value) in modules
+    return True
 
 
 def _refuse_patched_tool(files: Mapping[str, module_files.ModuleFile], imported: Iterable[str]) -> None:
@@ -591,12 +696,15 @@ def _refuse_patched_tool(files: Mapping[str, module_files.ModuleFile], imported:
 
 
 def _refusal(client: Unbuildable, culprit: Callable[[], str]) -> str:
+    if not client.is_client:
+        text = f"`{client.name}` cannot be pickled, and cannot be made again there, because {client.reason}"
+        return f"{text}; {advise_setup(client.name)}"
     if client.reason == NO_VARIABLE and (holder := culprit()):  # the user may never have written the client's class
         text = f"`{holder}` holds a model client ({client.name}) that cannot be made again there"
-        return f"{text}; make it inside the function"
+        return f"{text}; make it inside the function, or {advise_setup(holder)}"
     return (
         f"the model client `{client.name}` cannot be made again there, because {client.reason}; move all that makes "
-        "it into a module and import it from there, or make it inside the function"
+        f"it into a module and import it from there, or make it inside the function, or {advise_setup(client.name)}"
     )
 
 

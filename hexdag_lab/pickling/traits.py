@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ..core.base.canon import canonical, digest
+from ..core.base.secrets import HIDDEN
 from ..core.dag.code.identity.clients.finding import variable_of
 from ..core.dag.code.identity.clients.libraries import held_by, keeps_conversation
-from ..core.dag.code.identity.clients.recipe import ClientRecipe
+from ..core.dag.code.identity.clients.recipe import ClientRecipe, summary_of
 from ..core.dag.code.identity.full_digest import FullDigest
+from ..core.dag.code.references import is_own_code
+from ..core.dag.code.secrets import masked_code
 
 
 class Traits(NamedTuple):
@@ -20,17 +23,19 @@ class Traits(NamedTuple):
         keys: A digest of the keys that travel with its clients, which its own digest leaves out.
         agent: The variable, or else the class, of an agent in it that keeps its conversation; "" if it has none.
         is_agent_copied: Whether loading the code again makes all such agents again.
+        rebuilt: The statements that run again for globals other than model clients, without secrets.
     """
 
     keys: str = ""
     agent: str = ""
     is_agent_copied: bool = False
+    rebuilt: Sequence[str] = ()
 
 
 def find_traits(walk: FullDigest, imported: Iterable[str]) -> Traits:
     """Return the traits of the code that a finished walk has seen. A worker imports the own modules `imported`."""
     keys = [key for part in walk.queue if type(part) is ClientRecipe for key in part.literal_keys()]
-    traits = Traits(digest(canonical(keys)).hex())
+    traits = Traits(digest(canonical(keys)).hex(), rebuilt=_rebuilt_statements(walk))
     agents = agents_reached(walk)
     if not agents:
         return traits
@@ -48,7 +53,29 @@ def find_traits(walk: FullDigest, imported: Iterable[str]) -> Traits:
 def agents_reached(walk: FullDigest) -> list[Any]:
     """Return the agents that keep a conversation, among all that a finished walk has seen."""
     inside_clients = [part for client in walk.clients for part in held_by(client)]
-    return list(filter(keeps_conversation, [*walk.queue, *inside_clients]))
+    agents = list(filter(keeps_conversation, [*walk.queue, *inside_clients]))
+    return agents + [recipe.client for recipe in _strict_recipes(walk) if _is_agent_of_library(recipe.client)]
+
+
+def _is_agent_of_library(value: Any) -> bool:
+    return any(base.__name__.endswith(("Agent", "Team")) and not is_own_code(base) for base in type(value).__mro__)
+
+
+def _strict_recipes(walk: FullDigest) -> list[ClientRecipe]:
+    return [part for part in walk.queue if type(part) is ClientRecipe and part.is_strict]
+
+
+def _rebuilt_statements(walk: FullDigest) -> list[str]:
+    texts = []
+    for recipe in reversed(_strict_recipes(walk)):
+        for text in recipe.statements:
+            summary = summary_of(text)
+            shown = masked_code(text)
+            for key in filter(None, summary.keys):
+                shown = shown.replace(repr(key), repr(HIDDEN))
+            if not summary.defines:
+                texts.append(" ".join(line for line in shown.splitlines() if line[:1].strip()))  # without bodies
+    return list(dict.fromkeys(texts))
 
 
 def agents_in_modules(modules: Iterable[str]) -> list[Any]:

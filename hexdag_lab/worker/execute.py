@@ -24,7 +24,7 @@ from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 from ..model_calls.attempt_calls import AttemptCalls
 from ..pickling.pickler import Classes, made_of
-from ..pickling.ship import Loaded, load, parameters_of
+from ..pickling.ship import Loaded, load, parameters_of, traits_of
 from .agent_node import Given
 from .calls import (
     call_callback,
@@ -120,7 +120,7 @@ def _run_attempt(
         points = SafePoints(task, world.worker, say, world.answers)
         try:
             with recording_loading(calls, world):
-                loaded = with_own_agents(load(code, task.code.partition(".")[0]), code, task, say)
+                loaded = _load(task, code, say, world)
             began = time.perf_counter()  # the imports of a new worker are not the node's work
             sampled = task.sample and loaded.sample is not None
             with printing(tell, cell.copy) as printed, cell.recording(printed):
@@ -217,6 +217,20 @@ def _is_withdrawn(error: BaseException, world: Services) -> bool:
 
 
 # -- inputs
+
+
+def _load(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
+    """The code of an attempt, after its `setup=`. The log lists the statements that build its globals."""
+
+    def supervise(setup: Callable[[], None]) -> None:
+        limited = task if task.each is None else task._replace(timeout=task.each.timeout)
+        with ImportClock(lambda: None):  # as for the node, imports do not count
+            _in_time(limited, lambda _: setup(), world)
+
+    traits = traits_of(code)
+    for statement in () if traits is None else traits.rebuilt:
+        say(Note(time.time(), task.node, task.fence, f"built again on the worker: {statement}", attempt=task.attempt))
+    return with_own_agents(load(code, task.code.partition(".")[0], supervise), code, task, say)
 
 
 def _prepared(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict[str, Any], Classes]:

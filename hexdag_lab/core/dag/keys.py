@@ -62,14 +62,22 @@ def spec_key(spec: NodeSpec) -> bytes:
     order = (("order", spec.order),) if spec.order else ()
     each = (("each", spec.each),) if spec.each else ()
     inputs = (("inputs", spec.inputs),) if spec.inputs else ()
-    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order, *each, *inputs))
+    options = (*condition, *files, *order, *each, *inputs, *_setup_of(spec))
+    return hash_of(("spec/1", spec.code.digest, spec.data, models, *options))
+
+
+def _setup_of(spec: NodeSpec) -> tuple[tuple[str, bytes, str | None], ...]:
+    if spec.setup is None:
+        return ()
+    unseen = None if spec.setup.code.known else spec.blob
+    return (("setup", spec.setup.code.digest, unseen),)
 
 
 def item_key(spec: NodeSpec) -> str:
     """The digest of what the result of a map's item depends on besides its arguments, hexadecimal."""
     models = tuple(m and (m.name, m.fields, m.digest) for m in (spec.in_model, spec.out_model))
     unseen = None if spec.code.known else spec.blob  # the digest may have missed an edit
-    return hash_of(("item/1", spec.code.digest, unseen, models, spec.files, spec.agent)).hex()
+    return hash_of(("item/1", spec.code.digest, unseen, models, spec.files, spec.agent, *_setup_of(spec))).hex()
 
 
 def under_first_scheme(spec: NodeSpec) -> NodeSpec:

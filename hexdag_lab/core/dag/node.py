@@ -22,6 +22,7 @@ from ..base.errors import InvalidName, SchemaError, UnboundParameter
 from ..base.field_types import brief
 from ..base.frozen import FrozenDict
 from ..base.limits import check_params
+from .code.assigned_globals import assigned_globals
 from .code.identity.definition_source import source_of
 from .code.identity.function_code import Code, Param, Shape, code_of
 from .code.identity.reading import Reading
@@ -45,7 +46,7 @@ from .options import (
 from .parts import part
 from .sweep import grid
 
-CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
+CALLBACKS = ("when", "on_error", "setup")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
 TEXT_MODULE = "hexdag_lab.worker.source"  #: has the functions that run proposed text
 SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
@@ -108,6 +109,7 @@ class NodeSpec:
     files: Any = ()  # as sorted text
     each: Any = field(default=None, kw_only=True)  # as a name
     workers: int | Literal["all"] | None = field(default=None, repr=False, kw_only=True)
+    setup: Any = field(default=None, repr=False, kw_only=True)
     inputs: Mapping[str, str] = field(default=_NONE, repr=False, kw_only=True)
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
@@ -155,6 +157,9 @@ class NodeSpec:
         put(self, "cost", exact(self.cost, f"{self.name}: cost"))
         if self.code is NOT_READ:
             put(self, "code", code_of(self.fn, self.version))
+            if self.setup is not None:
+                for name, read in _read(self, _reading_for(self)).items():
+                    put(self, name, read)
         self._check()
         if self.inputs is not _NONE:
             put(self, "inputs", self._checked_inputs())
@@ -255,6 +260,8 @@ class NodeSpec:
         shared = shared_identity(self.code.digest, SHARED(self))
         if self.inputs:
             shared += canonical(("inputs", self.inputs))
+        if self.setup is not None:
+            shared += canonical(("setup", self.setup.code.digest))
         return joined(canonical(self.name), canonical(self.data) + (self.order or b""), shared)
 
     def after(self, *names: Any) -> NodeSpec:
@@ -556,6 +563,7 @@ def node(
     cost: Amount = 0,
     when: Callable[..., Any] | None = None,
     on_error: Callable[..., Any] | None = None,
+    setup: Callable[[], Any] | None = None,
     optional: bool = False,
     always: bool = False,
     concurrency: int | None = None,
@@ -611,6 +619,9 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         cost: The estimated money or units for one attempt.
         when: A function of some of the node's parameters. If it returns something false, the node is skipped.
         on_error: A function of the failure and some of the parameters. Its return value replaces the missing result.
+        setup: A function without parameters that prepares the worker. It runs for each attempt, before the node's
+            globals are built, and counts as part of its code. Globals that it assigns are not copied. It cannot call
+            an action, and `timeout` limits it too.
         optional: Whether the run can succeed if this node fails.
         always: Whether it cleans up: it runs when nothing above it is left to do, even after a failure.
         concurrency: How many nodes of the same function may run at once in a run. With `each`, how many items: by
@@ -684,8 +695,9 @@ def all_current(specs: Iterable[NodeSpec]) -> Iterator[NodeSpec]:
 
     Unchanged specs stay the same objects. Code and constants that several specs share are read once."""
     read: dict[tuple[Any, ...], Mapping[str, Any]] = {}
-    reading = Reading()
+    common = Reading()
     for spec in specs:
+        reading = common if spec.setup is None else _reading_for(spec)
         key = (spec.version, *map(id, _LIVE_PARTS(spec)))
         if key not in read:
             read[key] = _read(spec, reading)
@@ -694,6 +706,11 @@ def all_current(specs: Iterable[NodeSpec]) -> Iterator[NodeSpec]:
             found = {**found, "code": code_of(spec.fn, reading=reading, given=spec.data)}
         changes = {name: part for name, part in found.items() if part != getattr(spec, name)}
         yield spec.but(**changes, blob=None) if changes else spec
+
+
+def _reading_for(spec: NodeSpec) -> Reading:
+    """Calling a node's `setup=` in the notebook must not count as an edit."""
+    return Reading(assigned_globals(spec.setup.fn))
 
 
 def live_parts(spec: NodeSpec) -> dict[str, Any]:

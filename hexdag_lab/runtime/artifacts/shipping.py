@@ -30,7 +30,18 @@ from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
 from ...pickling.encrypted_code import from_blob, to_blob, with_key
-from ...pickling.ship import Loaded, classes_of, is_packed, load, other_python, pack, pack_value, unpack
+from ...pickling.ship import (
+    Loaded,
+    classes_of,
+    facts_in,
+    is_packed,
+    load,
+    other_python,
+    pack,
+    pack_value,
+    traits_of,
+    unpack,
+)
 from ...ports import Blobs
 from ...worker.agent_node import Given
 from ...worker.results import stored
@@ -90,7 +101,7 @@ class Shipping:
             return self.with_classes(spec)
         key = _content(spec)
         known = self._known.get(key) if key else None
-        if known is not None and self._renew_code(known[1], checked):
+        if known is not None and self._is_faithful(known[1], spec, checked) and self._renew_code(known[1], checked):
             return spec.shipped(known[1], known[2])
         spec, data = _packed(spec)
         reference, key = self._put(data), _content(spec)
@@ -102,6 +113,15 @@ class Shipping:
                 while len(self._known) > FUNCTIONS:
                     self._known.popitem(last=False)
         return spec.shipped(reference, source)
+
+    def _is_faithful(self, reference: str, spec: NodeSpec, checked: set[str]) -> bool:
+        """Whether code that was packed earlier still describes its globals. A digest has only their statements."""
+        if reference in checked:
+            return True
+        data = self._bytes.get(reference.partition(".")[0])
+        if data is None:
+            return False
+        return traits_of(data) is None or facts_in(data) == facts_in(pack(spec))
 
     def _renew_code(self, reference: str, checked: set[str]) -> bool:
         """Keep collections from deleting code that was stored earlier, or store it again if one has. Returns whether
@@ -151,7 +171,8 @@ class Shipping:
         classes = classes_of(spec)
         if not classes or classes.keys() <= (loaded := self.node_code(spec)).classes.keys():
             return spec
-        return spec.shipped(self._put(pack_value(tuple(loaded.with_classes(classes)), f"node {spec.name!r}")))
+        data = pack_value(tuple(loaded.with_classes(classes)), f"node {spec.name!r}", setup=loaded.setup)
+        return spec.shipped(self._put(data))
 
     def _put(self, data: bytes) -> str:
         return self.key.code(self._store(with_key(data, self.key.mac)))
@@ -261,7 +282,7 @@ class Shipping:
         """The code of a node that an agent executes: the agent's `run` replaces the node's own function."""
         loaded = load(self.code(code), code.partition(".")[0])
         own = Given(loaded.fn, self.load_function(runs))
-        return self._put(pack_value((own, *loaded[1:]), "a node that is assigned to an agent"))
+        return self._put(pack_value((own, *loaded[1:]), "a node that is assigned to an agent", setup=loaded.setup))
 
     def load_function(self, reference: str) -> Callable[..., Any]:
         """Load the function of a reference."""
@@ -311,12 +332,13 @@ Content = tuple[Any, ...]
 
 
 def _functions(spec: NodeSpec) -> KeptFunctions:
-    return (spec.fn, spec.preview, spec.sample, *[callback and callback.fn for callback in (spec.when, spec.on_error)])
+    callbacks = (spec.when, spec.on_error, spec.setup)
+    return (spec.fn, spec.preview, spec.sample, *[callback and callback.fn for callback in callbacks])
 
 
 def _content(spec: NodeSpec) -> Content | None:
     """Identifies the code of a spec; None if its digests do not cover everything that the code uses."""
-    codes = [spec.code, *[callback.code for callback in (spec.when, spec.on_error) if callback is not None]]
+    codes = [spec.code, *[callback.code for callback in (spec.when, spec.on_error, spec.setup) if callback]]
     is_covered = all(code.known and not code.has_keys for code in codes)
     if spec.version is not None or spec.in_model or spec.out_model or not is_covered:
         return None

@@ -295,7 +295,11 @@ def what_changed(old: NodeSpec, new: NodeSpec) -> list[str]:
     for param in sorted({*old.inputs, *new.inputs}):
         if old.input_for(param) != new.input_for(param):
             told.append(f"{param} from {old.input_for(param)} → {new.input_for(param)}")
-    told += [name for name in ("in_model", "out_model", "when", "on_error") if getattr(old, name) != getattr(new, name)]
+    told += [
+        name
+        for name in ("in_model", "out_model", "when", "on_error", "setup")
+        if getattr(old, name) != getattr(new, name)
+    ]
     return told
 
 

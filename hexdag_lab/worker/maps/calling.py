@@ -29,6 +29,7 @@ from ..steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_que
 from ..steps.scope import StepScope
 from .identity import UNSTABLE
 from .outcomes import ItemOutcome, MapItem, key_text
+from .shared_objects import SharedObjects
 from .threads import Threads
 
 WaitClock = Callable[[], float]
@@ -83,6 +84,7 @@ class ItemCaller:
         self._world, self._node_scope, self._on_pass = world, node_scope, on_pass
         self._each = each
         self._runs_on_loop = runs_on_loop(loaded.fn)
+        self._shared = SharedObjects(loaded.fn, ctx.task.node, node_scope.attempt.notify)
 
     async def call(self, item: MapItem, failures: int) -> ItemOutcome | None:
         """Call the function for an item that has failed this many times. Return None if it has to wait for money."""
@@ -127,7 +129,7 @@ class ItemCaller:
             scope.calls.skips_pace = skips_pace
         arguments = self._arguments(item)
         self._ctx.of_item(item.key, arguments, failures, scope)
-        with scope.entered():
+        with scope.entered(), self._shared.running(item.value):
             outcome, has_timed_out = await self._call_item(partial(call, arguments), on_loop, scope.waited)
             if has_timed_out:
                 warn_of_questions(scope, has_timed_out=True)

@@ -15,6 +15,7 @@ from ...core.base.errors import NotAllowed, SchemaError
 from ...core.base.field_types import brief
 from ...core.dag.followers import followers
 from ...new_interpreter import INSIDE
+from ...pickling.clients import is_building
 from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
@@ -188,6 +189,9 @@ def _stand_in_for(call: BoundCall) -> Callable[[], Any] | None:
 
 def _scope_for(call: BoundCall) -> StepScope | None:
     """Return the scope of a call; None if the plain function is to run."""
+    if is_building() and not call.options.read_only:  # it would act again on each worker, without a record
+        text = f"{call.name} has not run, because it was called by setup=, or while a node's globals were built"
+        _refuse(text, "call it in a node")
     scope = current_scope()
     if scope is not None and not scope.root.is_over and scope.attempt.pid == os.getpid():
         return scope

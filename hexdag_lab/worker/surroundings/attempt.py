@@ -23,7 +23,7 @@ from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..process.slots import CodeHabits
 from .generators import DrawWatch, References
-from .notices import notices_to
+from .notices import notices_to, warn_user
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
@@ -66,7 +66,7 @@ def execute_watched(
             say(RunNotice(f"{task.label} was blocked", world.seat.warning))
         say(message)
 
-    token = run_code.set(RunCode(scope, watch))
+    token = run_code.set(RunCode(scope, watch, warn=warn_user))
     try:
         with notices_to(say):
             return execute(task, code, upstream, say_notices_first, world)

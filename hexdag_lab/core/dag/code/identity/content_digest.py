@@ -239,6 +239,9 @@ class ContentDigest:
 
         `scope` has its globals and closure variables. What it imports in its body from own modules is included."""
         used = {name: scope[name] for name in source.names if name in scope}
+        for module, name in self.reading.left_out:
+            if module == scope.get("__name__"):
+                used.pop(name, None)
         imported = dict(self.imported(source, package=str(scope.get("__package__") or "")))
         # An imported module does not count itself. Only its members that are used do, below.
         used |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}

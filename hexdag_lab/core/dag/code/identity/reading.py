@@ -44,11 +44,13 @@ class Reading:
     Values are kept by `id`, together with the value itself so that no id is used twice.
 
     Attributes:
+        left_out: The globals that a node's `setup=` assigns, by module and name. They are neither hashed nor sent.
         is_whole: For the values that were searched, whether all their content can be hashed.
         picklable: The objects of libraries for language models that are no clients, and their parts.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, left_out: frozenset[tuple[str, str]] = frozenset()) -> None:
+        self.left_out = left_out
         self.picklable: dict[int, Any] = {}
         self.is_whole: dict[int, tuple[Any, bool]] = {}
         self._plain: dict[int, tuple[Any, Plain | None]] = {}

@@ -1,4 +1,4 @@
-"""`Callback`: the functions of a node's options `when` and `on_error`, identified by their code."""
+"""`Callback`: the functions of a node's options `when`, `on_error` and `setup`, identified by their code."""
 
 from __future__ import annotations
 
@@ -27,12 +27,16 @@ class Callback:
         """Raise an error if this callback requires a parameter that the node's function does not have.
 
         Args:
-            option: "when" or "on_error". The first parameter of `on_error` gets the failure, so the node needs none.
+            option: Its name. The first parameter of `on_error` gets the failure, so the node needs none.
             node: The name of the node.
             code: The code of the node's function.
             each: What the node goes over, if it is a map. `when` can take that too.
         """
         params = [param for param in self.code.params if param.kind != "many"]  # without `**kw`
+        if option == "setup" and (required := [param.name for param in params if param.required]):
+            raise SchemaError(
+                f"{node}: setup is called without arguments; give {required[0]!r} a default, or remove it"
+            )
         if option == "on_error":
             if not params:
                 raise SchemaError(f"{node}: on_error needs a first parameter for the failure: f(failure)")

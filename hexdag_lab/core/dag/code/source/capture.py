@@ -383,7 +383,8 @@ class Capture:
             if any(is_secret("", key) for key in recipe.literal_keys())
             else MODEL_CLIENT
         )
-        text = f"{name} = ...  # {MODEL_CLIENT}, made by:{comment}"
+        what = "built again on each worker" if recipe.is_strict else MODEL_CLIENT
+        text = f"{name} = ...  # {what}, made by:{comment}"
         return Definition(module, name, kind="data", text=text, uses=tuple(dict.fromkeys(uses)), lacks=lacks)
 
     def _clashes(self, module: str, name: str, value: Any) -> bool:

@@ -1,10 +1,10 @@
-"""Looks for the global variable that holds a model client, and returns the client's `ClientRecipe`."""
+"""Looks for the global that holds a client, or another object that cannot be pickled, and returns its recipe."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
-from functools import cache
+from collections.abc import Collection, Iterator
+from functools import cache, cached_property
 from itertools import islice, product
 from types import MethodType, ModuleType
 from typing import Any, NamedTuple
@@ -24,8 +24,9 @@ from .libraries import (
     memory_in,
     pickled_parts,
 )
-from .recipe import ClientRecipe, Variable, built
-from .slices import NotRebuildable, Recipes, changes
+from .recipe import ClientRecipe, NotRebuildable, Variable, built
+from .slices import Recipes, changes
+from .unpicklable import is_instance, needs_rebuilding
 
 _MAX_DEPTH, _MAX_ITEMS = 2, 100  #: of the containers and objects in which a client is looked for
 NO_VARIABLE = "no global variable holds it"
@@ -37,6 +38,7 @@ class Unbuildable(NamedTuple):
 
     name: str
     reason: str
+    is_client: bool = True
 
 
 FoundObjects = ClientRecipe | Unbuildable | None
@@ -63,8 +65,15 @@ def import_of_agent(value: Any, reading: Reading) -> ClientRecipe | None:
     return _finder_for(reading).find_import(value, reading) if is_candidate else None
 
 
+def recipe_in_module(value: Any, reading: Reading, copied: Collection[str]) -> FoundObjects:
+    """Return a recipe for any object that an own module makes, if it cannot be pickled. It serves for pickling only.
+
+    A worker imports the module, unless that is one of those whose code is `copied`."""
+    return _finder_for(reading).find_in_module(value, reading, copied) if is_instance(value) else None
+
+
 def _finder_for(reading: Reading) -> _ClientFinder:
-    return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder())
+    return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder(reading.left_out))
 
 
 def variable_of(value: Any) -> str:
@@ -79,9 +88,13 @@ class _ClientFinder:
     """Finds the recipes for one `Reading`.
 
     Digests depend on the order: a value travels as a plain client, or else as a pickle. Only if both fail is it taken
-    for a *holder*: a vector store, a graph with a saver, or another library's agent with a client inside."""
+    for a *holder*: a vector store, a graph with a saver, or another library's agent with a client inside. Last
+    comes the strict recipe, for any other global that cannot be pickled."""
 
-    def __init__(self) -> None:
+    def __init__(self, left_out: Collection[tuple[str, str]]) -> None:
+        self._left_out = left_out
+        self._others: dict[int, tuple[Any, FoundObjects]] = {}
+        self._strict_recipes: dict[str, Recipes] = {}  # by module
         self._clients: dict[int, tuple[Any, FoundObjects]] = {}
         self._found: dict[int, tuple[Any, FoundObjects]] = {}
         self._recipes: dict[int, Recipes] = {}  # by the id of their globals
@@ -89,7 +102,55 @@ class _ClientFinder:
         self._namespaces: list[dict[str, Any]] = []
         self._main_values = set(map(id, list(getattr(sys.modules.get("__main__"), "__dict__", {}).values())))
 
+    @cached_property
+    def _near_main(self) -> set[int]:
+        return _ids_near(getattr(sys.modules.get("__main__"), "__dict__", {}))
+
+    @cached_property
+    def _near_modules(self) -> set[int]:
+        return {id_ for names in _own_namespaces() if names.get("__name__") != "__main__" for id_ in _ids_near(names)}
+
     def find(self, value: Any, reading: Reading) -> FoundObjects:
+        found = self._find_client(value, reading)
+        if found is not None or not is_instance(value):
+            return found
+        if id(value) in built and built[id(value)].is_strict:
+            return built[id(value)]
+        if id(value) not in self._near_main:
+            return None
+        if id(value) not in self._others:
+            self._others[id(value)] = value, None  # its parts may lead back to it
+            if self._needs_rebuilding(value, reading) and not _is_in_module(value):
+                self._others[id(value)] = value, self._as_other(value, ())
+        return self._others[id(value)][1]
+
+    def find_in_module(self, value: Any, reading: Reading, copied: Collection[str]) -> FoundObjects:
+        is_global = id(value) in self._near_modules or id(value) in self._near_main
+        return self._as_other(value, copied) if is_global and self._needs_rebuilding(value, reading) else None
+
+    def _needs_rebuilding(self, value: Any, reading: Reading) -> bool:
+        return needs_rebuilding(value, reading, lambda part: isinstance(self.find(part, reading), ClientRecipe))
+
+    def _as_other(self, value: Any, copied: Collection[str]) -> FoundObjects:
+        places = self._nearest_places(value)
+        if not places:
+            return None
+        place = places[0]
+        history = place.recipes.history
+        index = history.binding(place.name, history.end)
+        if index is not None and isinstance(history.statements[index].tree, ImportStatement):
+            return None  # it is a library's own
+        strict = Recipes(history, place.recipes.left_out, with_state=True, is_strict=True)
+        strict = self._strict_recipes.setdefault(history.module, strict)
+        try:
+            self._check_other_modules(place, places)
+            if history.module != "__main__" and history.module not in copied:
+                return _imported(place, value)
+            return _recipe_at(place._replace(recipes=strict), value)
+        except NotRebuildable as error:
+            return Unbuildable(place.name + place.path, str(error), is_client=False)
+
+    def _find_client(self, value: Any, reading: Reading) -> FoundObjects:
         if not (library_of(value) or is_of_framework(value) or id(value) in self._main_values or id(value) in built):
             return None
         if id(value) not in self._found:
@@ -132,7 +193,8 @@ class _ClientFinder:
         if not places or places[0].recipes.history.module != "__main__":
             return refusal
         place = places[0]
-        self._holder_recipes = self._holder_recipes or Recipes(place.recipes.history, with_state=True)
+        if self._holder_recipes is None:
+            self._holder_recipes = Recipes(place.recipes.history, place.recipes.left_out, with_state=True)
         try:
             return _recipe_at(place._replace(recipes=self._holder_recipes), value)
         except NotRebuildable as error:
@@ -179,7 +241,8 @@ class _ClientFinder:
 
     def _recipes_of(self, names: dict[str, Any]) -> Recipes:
         if id(names) not in self._recipes:
-            self._recipes[id(names)] = Recipes(StatementHistory(names))
+            left_out = {name for module, name in self._left_out if module == names.get("__name__")}
+            self._recipes[id(names)] = Recipes(StatementHistory(names), left_out)
         return self._recipes[id(names)]
 
     def _check_other_modules(self, home: _Place, places: list[_Place]) -> None:
@@ -210,13 +273,18 @@ def _recipe_at(place: _Place, client: Any) -> ClientRecipe:
             raise NotRebuildable(f"its {memory} keeps state in this process")
         recipe = recipes.of(name, history.end)
     except NotRebuildable:
-        if history.module == "__main__" or history.binding(name, history.end) is None:
+        if recipes.is_strict or history.module == "__main__" or history.binding(name, history.end) is None:
             raise
         return _imported(place, client)
     if not path:
         return recipe
     return ClientRecipe(
-        (Variable(name, recipe),), name + path, history.module, is_shared=recipe.is_shared, client=client
+        (Variable(name, recipe),),
+        name + path,
+        history.module,
+        is_shared=recipe.is_shared,
+        client=client,
+        is_strict=recipes.is_strict,
     )
 
 
@@ -224,6 +292,20 @@ def _imported(place: _Place, client: Any) -> ClientRecipe:
     """Return a recipe that imports a client. The import runs the whole module, as it did here."""
     statement = f"from {place.recipes.history.module} import {place.name}"
     return ClientRecipe((statement,), place.name + place.path, "__main__", client=client)
+
+
+def _ids_near(names: dict[str, Any]) -> set[int]:
+    """Return the ids of some globals, and of the items of those that are containers."""
+    values = [value for name, value in list(names.items()) if not name.startswith("__") and name not in _RESULTS]
+    containers = [value for value in values if type(value) in (dict, list, tuple, MethodType)]
+    items = [item for value in containers for _, item in islice(_items_of(value), _MAX_ITEMS)]
+    return set(map(id, values + items))
+
+
+def _is_in_module(value: Any) -> bool:
+    """Return whether an own module holds a value. Stored digests have such a value by its content."""
+    modules = [names for names in _own_namespaces() if names.get("__name__") != "__main__"]
+    return any(any(_variables_with(value, names, depth)) for depth, names in product(range(_MAX_DEPTH + 1), modules))
 
 
 def _is_other_holder(value: Any) -> bool:

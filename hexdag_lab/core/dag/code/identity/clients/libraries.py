@@ -23,10 +23,10 @@ _FRAMEWORK = re.compile(r"smolagents|(autogen|crewai)(_\w+)?")
 #: The classes of those whose objects keep a conversation or its outcome.
 _KEEPERS = frozenset({"BaseAgent", "ChatAgent", "ConversableAgent", "Crew", "Flow", "MultiStepAgent", "Task", "Team"})
 _STATEFUL = re.compile(r"(InMemory|Memory)\w*(Saver|Store|History)")
-_CODE = (FunctionType, type, ModuleType, CodeType, CellType, property, classmethod, staticmethod)
+CODE = (FunctionType, type, ModuleType, CodeType, CellType, property, classmethod, staticmethod)
 #: `pickle` refuses these, but cloudpickle does not
-_VIEWS: tuple[type, ...] = (MappingProxyType, WeakSet, memoryview, KeysView, ValuesView, ItemsView)
-_MAX_PARTS = 20_000  #: of one object that are looked at
+VIEWS: tuple[type, ...] = (MappingProxyType, WeakSet, memoryview, KeysView, ValuesView, ItemsView)
+MAX_PARTS = 20_000  #: of one object that are looked at
 _NEAR_PARTS = 500  #: the same for an object that is probably no agent, such as a table
 
 
@@ -69,7 +69,7 @@ def pickled_parts(
     """Return a value and all objects that are pickled with it; None if one cannot be, and has no recipe."""
     seen = {id(value)}
     parts = [value]
-    for part in islice(parts, _MAX_PARTS):  # grows during the loop
+    for part in islice(parts, MAX_PARTS):  # grows during the loop
         inner = [] if has_recipe(part) else _pickled_with(part, reading)
         if inner is None:
             return None
@@ -93,7 +93,7 @@ def is_compiled_graph(value: object) -> bool:
 def _pickled_with(value: Any, reading: Reading) -> list[Any] | None:
     """Return the objects that are pickled as parts of a value; None if it cannot be pickled itself."""
     kind = type(value)
-    if issubclass(kind, (*_CODE, *_VIEWS)) or is_plain(value):
+    if issubclass(kind, (*CODE, *VIEWS)) or is_plain(value):
         return []
     if kind in (list, tuple, set, frozenset):
         return list(value)
@@ -110,7 +110,7 @@ def held_by(client: Any) -> Iterator[Any]:
     is_holder = not library_of(client) and (is_of_framework(client) or _is_foreign(client))
     seen = {id(client)}
     parts = [client]
-    for part in islice(parts, _MAX_PARTS):  # grows during the loop
+    for part in islice(parts, MAX_PARTS):  # grows during the loop
         yield part
         for item in _attributes_of(part, enters_any_library=is_holder):
             if id(item) not in seen:
@@ -121,9 +121,9 @@ def held_by(client: Any) -> Iterator[Any]:
 def _attributes_of(value: Any, *, enters_any_library: bool) -> list[Any]:
     kind = type(value)
     if issubclass(kind, dict):
-        return list(islice(dict.values(value), _MAX_PARTS))
+        return list(islice(dict.values(value), MAX_PARTS))
     if kind in (list, tuple):
-        return list(value[:_MAX_PARTS])
+        return list(value[:MAX_PARTS])
     if library_of(value) or kind.__name__ == "SecretStr":
         return list(getattr(value, "__dict__", {}).values())
     attributes: list[Any] = []
@@ -137,7 +137,7 @@ def _attributes_of(value: Any, *, enters_any_library: bool) -> list[Any]:
 def _is_foreign(value: Any) -> bool:
     """Return whether a value is an object of any library, other than those that lead to much of the process."""
     module = str(type(value).__module__)
-    if package_of(module) in ("builtins", "logging", THIS) or issubclass(type(value), _CODE):
+    if package_of(module) in ("builtins", "logging", THIS) or issubclass(type(value), CODE):
         return False
     return not is_own(module) and not is_live(value)
 
@@ -179,7 +179,7 @@ def memories_in(client: Any) -> Iterator[tuple[str, Any]]:
     """Yield each memory in the attributes of a client with its path, such as ".checkpointer"."""
     seen = {id(client)}
     parts = [("", client)]
-    for path, part in islice(parts, _MAX_PARTS):  # grows during the loop
+    for path, part in islice(parts, MAX_PARTS):  # grows during the loop
         if is_memory(part):
             yield path, part
             continue

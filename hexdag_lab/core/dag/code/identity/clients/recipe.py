@@ -18,6 +18,10 @@ _KEY = re.compile(r"(\w+_)?(api_key|(access|ad|auth|bearer)_token)")
 _MAX_BUILT = 256  #: as many as a worker keeps of nodes' code
 
 
+class NotRebuildable(Exception):
+    """A worker could not make the same client. The text says why."""
+
+
 class Variable(NamedTuple):
     """A global that gets a value, which may be another `ClientRecipe`. A dotted name only loads that module."""
 
@@ -36,6 +40,7 @@ class ClientRecipe:
         is_shared: Whether nodes with different code can use one client, because it reads no variable that may change.
         fingerprint: Equal for equal recipes with equal keys. It is set when the recipe is pickled.
         client: What it has made in this process.
+        is_strict: Whether it is for an object of any library: see `Recipes`.
     """
 
     steps: tuple[str | Variable, ...]
@@ -45,6 +50,7 @@ class ClientRecipe:
     is_shared: bool = True
     fingerprint: bytes = b""
     client: Any = field(default=None, repr=False)
+    is_strict: bool = False
 
     @property
     def statements(self) -> list[str]:

@@ -10,16 +10,19 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from types import FunctionType, ModuleType
 from typing import Any, is_typeddict
 
-from ...references import is_own_code, plain_function
+from ...own_code import THIS, package_of
+from ...references import is_own_code, module_of, plain_function
 from ...syntax import Function, ImportStatement, attribute_chain, name_nodes, parsed, root_of, run_at_once
 from ..definition_source import source_of
 from .history import PastStatement, StatementHistory, calls_in, changes_in
 from .libraries import held_by, is_memory, is_of_framework, keeps_conversation, library_of, memories_in
-from .recipe import ClientRecipe, Variable
+from .recipe import ClientRecipe, NotRebuildable, Variable
+from .strict import check_left_out, check_rerun
+from .unpicklable import is_instance
 
 _MODEL_CALL = re.compile(r"a?(batch|create|embed_\w+|generate|invoke|parse|stream)|post|run(_stream|_sync)?")
 _AGENT_CALL = re.compile(r"call|initiate_chat|a?kickoff\w*|run(_stream)?")
@@ -29,17 +32,18 @@ _SDKS = ("anthropic", "openai")  #: their methods are requests, even one that is
 _FIRST = -1  #: the place of a variable that is set before all statements
 
 
-class NotRebuildable(Exception):
-    """A worker could not make the same client. The text says why."""
-
-
 class Recipes:
     """The recipes for the variables of one history. Each version of a variable has one.
 
-    `with_state`: a saver or a vector store travels with its content, and the agents of a team are made again."""
+    `with_state`: a saver or a vector store travels with its content, and the agents of a team are made again.
+    `is_strict`: for an object of any library. Its methods may do anything, so only the statement that binds it and
+    assignments to its attributes run again. `left_out`: the names that a node's `setup=` assigns."""
 
-    def __init__(self, history: StatementHistory, *, with_state: bool = False) -> None:
-        self.history, self.with_state = history, with_state
+    def __init__(
+        self, history: StatementHistory, left_out: Collection[str], *, with_state: bool = False, is_strict: bool = False
+    ) -> None:
+        self.history, self.left_out = history, left_out
+        self.with_state, self.is_strict = with_state, is_strict
         self._known: dict[tuple[str, int | None], ClientRecipe] = {}
 
     def of(self, name: str, at: int) -> ClientRecipe:
@@ -72,7 +76,7 @@ class _Slice:
         self._kept: set[int] = set()
         self._variables: dict[tuple[str, int], Any] = {}  # by name and the index of its binding
         self._needed: set[tuple[str, int, bool]] = set()
-        self._is_shared = True
+        self._is_shared = not recipes.is_strict
 
     def recipe(self) -> ClientRecipe:
         """Return the recipe. Raises `NotRebuildable`."""
@@ -92,7 +96,12 @@ class _Slice:
             package=str(self._names.get("__package__") or ""),
             is_shared=self._is_shared and not filling,
             client=self._names.get(self._name),
+            is_strict=self._recipes.is_strict,
         )
+
+    def _is_strict(self, name: str) -> bool:
+        value = self._names.get(name)
+        return self._recipes.is_strict and not _is_part(value) and (name == self._name or is_instance(value))
 
     def _fill_memories(self) -> Iterator[str | Variable]:
         """Yield the steps that give a memory its content, if the statements make a new one: `InMemorySaver()`."""
@@ -119,9 +128,14 @@ class _Slice:
                 break
             start = earlier
         stop = at if _is_graph_builder(self._names.get(name)) else history.next_binding(name, at)
+        is_strict = self._is_strict(name)
         for index in range(start, stop):
             statement = history.statements[index]
-            if name in statement.binds or changes(history, statement, name):
+            is_kept = name in statement.binds or changes(history, statement, name)
+            if is_strict:
+                check = check_rerun if is_kept else check_left_out
+                check(statement, name, self._names)
+            if is_kept or (not is_strict and _marks_tools_of(name, statement, self._names)):
                 self._keep(index)
             elif not isinstance(history.statements[start].tree, Function | ast.ClassDef):
                 self._check_unchanged(name, statement)
@@ -199,7 +213,7 @@ class _Slice:
 
     def _need(self, name: str, at: int, *, is_called: bool = False) -> None:
         """Give the recipe the version of a variable that is read at an index: by its statements, or by value."""
-        if (name, at, is_called) in self._needed:
+        if (name, at, is_called) in self._needed or name in self._recipes.left_out:
             return
         self._needed.add((name, at, is_called))
         history = self._history
@@ -221,6 +235,8 @@ class _Slice:
             self._is_shared = False
         elif self._is_made_again(statement, value):
             self._need_part(name, index, at)
+        elif self._is_strict(name) and self._leads_back(name):  # its pickle would need the object that is being built
+            self._replay(name, at)
         else:
             self._need_value(name, index, at)
 
@@ -278,9 +294,21 @@ class _Slice:
         names = [name]
         for needed in names:  # grows during the loop
             for statement in history.statements:
-                if needed in statement.binds or changes(history, statement, needed):
+                is_changed = changes(history, statement, needed) or _marks_tools_of(needed, statement, self._names)
+                if needed in statement.binds or is_changed:
                     names += (statement.reads | statement.reads_later).difference(names)
         return self._name in names
+
+
+def _marks_tools_of(name: str, statement: PastStatement, names: dict[str, Any]) -> bool:
+    """Return whether a statement is a loop such as `for each in tools: each.func = hx.tool(each.func)`."""
+    loop = statement.tree
+    if not isinstance(loop, ast.For) or root_of(loop.iter, through_calls=True) != name:
+        return False
+    if statement.changed_names.isdisjoint(statement.binds):
+        return False
+    chains = [attribute_chain(call.func) for call in statement.calls]
+    return any(chain[-1:] == ("tool",) and package_of(module_of(names.get(chain[0]))) == THIS for chain in chains)
 
 
 def _is_rerun_as_text(statement: PastStatement, value: Any) -> bool:

@@ -1,0 +1,219 @@
+"""Compares a worker's copy of a node's globals with the originals: marked tools, their rules, models and addresses.
+
+The originals may have been used, and libraries make many parts on first use. So a model or an address counts only
+where both sides have the attribute.
+"""
+
+from __future__ import annotations
+
+import dis
+import inspect
+import os
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import suppress
+from hashlib import sha256
+from types import FunctionType, ModuleType
+from typing import Any, Literal, NamedTuple
+from weakref import WeakValueDictionary
+
+from ..core.base.wording import first_few
+from ..core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
+from ..core.dag.code.references import cells_of, is_own_code, own_variables
+from .clients import ClientNotBuilt
+from .global_objects import Part, tool_options, walk_globals
+from .node_setup import advise_setup
+
+MAX_PARTS = 10_000  #: of one global
+_MODEL = re.compile(r"_*(model(_?(name|id))?|deployment_name|azure_deployment)", re.IGNORECASE)
+_ADDRESS = re.compile(r"(\w*_)?(url|api_base|endpoint|host)", re.IGNORECASE)
+_URL = re.compile(r"(?P<scheme>[\w+]+://)?([^/]*@)?(?P<host>[^/?#]*)(?P<path>[^?#]*)")
+_HOST_VARIABLE = re.compile(r"URL|BASE|HOST|ENDPOINT|REGION|LOCATION|PORT")
+#: Attributes that differ between two equal objects, or that must not be stored.
+_INCIDENTAL = re.compile(r"cache|key|token|secret|password|time(?!out)|count|calls|(id|_at)$", re.IGNORECASE)
+_NONE = "none"
+
+#: Objects that a node has had already, and may have changed on purpose.
+_handed_over = WeakValueDictionary[int, Any]()
+
+
+class Fact(NamedTuple):
+    """What is known about the part at `path` of a global. It is stored with the code, and has no secret.
+
+    "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared."""
+
+    variable: str
+    path: str
+    kind: Literal["tool", "model", "address", "state"]
+    shown: str
+    digest: str
+
+
+class Difference(NamedTuple):
+    text: str
+    is_fatal: bool
+
+
+class CopyDiffers(ClientNotBuilt):
+    """A worker's copy of a global is not what the notebook or script has."""
+
+
+def facts_of(code: Any, setup: Any, is_copied: Callable[[Part], bool], rebuilt: Collection[int]) -> list[Fact]:
+    """Return the facts of the globals that some code reaches. `rebuilt` has the ids of those that are built again."""
+
+    def enters(part: Part) -> bool:
+        return _is_entered(part) and is_copied(part)
+
+    # What `setup=` reaches it may configure, but no mark may get lost.
+    of_setup = walk_globals(setup, enters, MAX_PARTS) if setup else ()
+    configured = {id(part.value) for parts in of_setup for part in parts if is_instance(part.value)}
+    facts = []
+    for parts in walk_globals(code, enters, MAX_PARTS):
+        root = parts[0]
+        if not is_copied(root):
+            continue
+        for part in parts:
+            fact = _fact_of(root.name, part, with_state=id(root.value) in rebuilt)
+            if fact and (fact.kind == "tool" or configured.isdisjoint(id(one.value) for one in part.holders())):
+                facts.append(fact)
+    return facts
+
+
+def _is_entered(part: Part) -> bool:
+    kind = type(part.value)
+    is_namespace = kind is dict and "__builtins__" in part.value
+    is_cache = part.depth > 0 and "cache" in part.name.lower()
+    return not (is_namespace or is_cache or kind is ModuleType or kind.__name__.endswith("ConnectionPool"))
+
+
+def _fact_of(variable: str, part: Part, *, with_state: bool) -> Fact | None:
+    value = part.value
+    if (options := tool_options(value)) is not None:
+        rules = [(name, _rule(rule)) for name, rule in options._asdict().items() if rule]
+        return Fact(variable, part.path, "tool", str(cells_of(value).get("name")), _digest(rules))
+    is_text = type(value) is str or type(value).__name__ in ("URL", "AnyUrl", "HttpUrl")
+    if is_text and _MODEL.fullmatch(part.name) and _is_in_object(part):
+        return Fact(variable, part.path, "model", str(value)[:100], _digest(str(value)))
+    if is_text and _ADDRESS.fullmatch(part.name) and _is_in_object(part) and (url := _URL.match(str(value))):
+        host = (url["scheme"] or "") + url["host"]  # the rest may hold a key
+        return Fact(variable, part.path, "address", host, _digest(host + url["path"].rstrip("/")))
+    if with_state and part.depth == 1 and not _INCIDENTAL.search(part.name):
+        if type(value) in (list, dict, set):
+            return Fact(variable, part.path, "state", "", _digest(len(value)))
+        if type(value) in (bool, int, str):
+            return Fact(variable, part.path, "state", "", _digest(value))
+    return None
+
+
+def _is_in_object(part: Part) -> bool:
+    """Plain data is always copied exactly."""
+    return any(is_instance(holder.value) for holder in part.holders())
+
+
+def _rule(rule: Any) -> Any:
+    """Describe an option of a tool. Its bytecode would differ between a cell and a statement that is run again."""
+    if type(rule) in SCALARS:
+        return rule
+    if not isinstance(rule, FunctionType) or not is_own_code(rule):
+        return type(rule).__name__
+    steps = dis.get_instructions(rule)
+    values = [step.argval for step in steps if step.opname in ("COMPARE_OP", "LOAD_CONST", "LOAD_SMALL_INT")]
+    values += own_variables(rule).values()
+    return rule.__code__.co_names, [value for value in values if type(value) in SCALARS]
+
+
+def _digest(value: Any) -> str:
+    return sha256(ascii(value).encode()).hexdigest()[:16]
+
+
+def compare(code: Any, facts: Iterable[Fact]) -> list[str]:
+    """Return warnings about the copy in some loaded code. Raises `CopyDiffers` if the node must not run with it."""
+    by_variable: dict[str, list[Fact]] = {}
+    for fact in facts:
+        by_variable.setdefault(fact.variable, []).append(fact)
+    warnings = []
+    compared: list[Part] = []
+    for parts in walk_globals(code, _is_entered, 2 * MAX_PARTS):  # with room for parts that come in another order
+        variable = parts[0].name
+        copy = {part.path: part for part in parts}
+        expected = by_variable.get(variable, [])
+        for difference in _differences(expected, copy):
+            subject = f"`{variable}`" if variable else "this node"
+            text = f"the worker's copy of {subject} differs from the original: {difference.text}"
+            if difference.is_fatal:
+                raise CopyDiffers(f"{text}; {advise_setup(variable)}")
+            warnings.append(text)
+        compared += [holder for fact in expected if fact.path in copy for holder in copy[fact.path].holders()]
+    for part in compared:
+        with suppress(TypeError):  # a list or a dict, which its holder stands for
+            _handed_over[id(part.value)] = part.value
+    return list(dict.fromkeys(warnings))
+
+
+def _differences(facts: list[Fact], copy: dict[str, Part]) -> Iterator[Difference]:
+    lost_state = []
+    for fact in facts:
+        part = copy.get(fact.path)
+        found = None if part is None else _fact_of(fact.variable, part, with_state=True)
+        if found == fact:
+            continue
+        if fact.kind == "tool":
+            yield from _tool_differences(fact, found, copy)
+        elif part is None or any(id(holder.value) in _handed_over for holder in part.holders()):
+            continue
+        elif fact.kind == "state":
+            lost_state.append(f"`{fact.path}`")
+        elif found is not None or part.value is None:
+            yield _setting_difference(fact, part, _NONE if found is None else found.shown)
+    if lost_state:
+        text = f"it is built again, without what has changed {first_few(lost_state, 3)} since"
+        yield Difference(f"{text}. If the node needs that, {advise_setup(facts[0].variable)}", is_fatal=False)
+
+
+def _setting_difference(fact: Fact, part: Part, shown: str) -> Difference:
+    if fact.kind == "address" and (variable := _variable_behind(shown, fact.shown)):
+        return Difference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
+    text = f"`{fact.path}` is {shown} there, not {fact.shown}"
+    if shown == fact.shown:
+        text = f"`{fact.path}` is another address at {shown}"
+    may_be_set_on_first_use = part.value is None and part.name.startswith(("_", "last"))
+    return Difference(text, is_fatal=not may_be_set_on_first_use)
+
+
+def _variable_behind(address: str, original: str) -> str:
+    """Return the environment variable from which an address has its host; "" if there is none."""
+    host = address.rpartition("/")[2]
+    if host in ("", _NONE):
+        return ""
+    for name, value in sorted(os.environ.items()):
+        is_piece = _HOST_VARIABLE.search(name) and len(value) > 3 and value in host and value not in original
+        if is_piece or ((url := _URL.match(value)) and url["host"] == host):
+            return name
+    return ""
+
+
+def _tool_differences(fact: Fact, found: Fact | None, copy: dict[str, Part]) -> Iterator[Difference]:
+    tool = f"the tool {fact.shown} (`{fact.path}`)"
+    if found is not None and found.shown == fact.shown:
+        yield Difference(f"{tool} has other rules there", is_fatal=True)
+    elif not _is_marked_elsewhere(fact, copy) and not _is_made_on_first_use(fact, copy):
+        yield Difference(f"{tool} is missing there, or has lost its mark", is_fatal=True)
+
+
+def _is_marked_elsewhere(fact: Fact, copy: dict[str, Part]) -> bool:
+    """A framework may keep its tools in another order, or under random ids."""
+    in_its_place = copy[fact.path].value if fact.path in copy else None
+    if inspect.isroutine(in_its_place) and getattr(in_its_place, "__name__", "") == fact.shown:
+        return False
+    tools = (_fact_of(fact.variable, part, with_state=False) for part in copy.values() if tool_options(part.value))
+    return any(tool is not None and (tool.shown, tool.digest) == (fact.shown, fact.digest) for tool in tools)
+
+
+def _is_made_on_first_use(fact: Fact, copy: dict[str, Part]) -> bool:
+    """Return whether the copy lacks the whole attribute in which the tool lies, as after `self.agent = None`."""
+    steps = re.findall(r"\[.*?\]|\.?\w+", fact.path)
+    for count in range(1, len(steps)):
+        part = copy.get("".join(steps[:count]))
+        if part is None or part.value is None:
+            return steps[count - 1].startswith(".")
+    return False

@@ -1,0 +1,128 @@
+"""`SharedObjects`: notices that items which run at once change one global object, as they do an agent's messages.
+
+Counters and caches are harmless. So numbers and new keys do not count, nor does an attribute that is filled once.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from types import FunctionType
+from typing import Any
+
+from ...core.dag.code.identity.clients.libraries import keeps_conversation, library_of
+from ...core.dag.code.identity.clients.unpicklable import attributes_of, is_instance
+from ...core.dag.code.references import is_own_code
+from ...core.runs.surroundings import RunNotice
+from ...pickling.global_objects import Part, parts_of, tool_options, walk_globals
+
+MAX_PARTS = 500  #: of one global
+FIRST_LOOKS = 16  #: after these, only every power of two is taken, so that a long map does not slow down
+_HARMLESS = re.compile(r"cache|memo(?!ry)|pool|metric|usage|stats|token", re.IGNORECASE)
+
+
+class SharedObjects:
+    """Watches the globals of a map's function during one attempt."""
+
+    def __init__(self, function: Callable[..., Any], node: str, warn: Callable[[RunNotice], None]) -> None:
+        self._node, self._warn = node, warn
+        self._running: list[Any] = []  # the values of the items
+        self._chances = 0
+        self._globals: dict[str, Part] = {}
+        self._known: dict[str, str] = {}  # by path
+        with suppress(RuntimeError):  # another attempt changes them meanwhile
+            for parts in walk_globals(function, _is_entered, MAX_PARTS):
+                if type(parts[0].value) is not FunctionType:
+                    self._globals[parts[0].name] = parts[0]
+                    self._known.update((part.path, _content(part.value)) for part in parts)
+
+    @contextmanager
+    def running(self, item: Any) -> Iterator[None]:
+        """Look at the globals before and after an item, if others run too."""
+        self._running.append(item)
+        self._look()
+        try:
+            yield
+        finally:
+            self._look()
+            del self._running[list(map(id, self._running)).index(id(item))]
+
+    def _look(self) -> None:
+        if not self._globals or len(self._running) < 2:
+            return
+        self._chances += 1
+        if self._chances > FIRST_LOOKS and self._chances.bit_count() > 1:
+            return
+        for name, root in list(self._globals.items()):
+            with suppress(RuntimeError):  # an item changes it at this moment
+                if changed := next(filter(self._has_changed, parts_of(root, _is_entered, MAX_PARTS)), None):
+                    del self._globals[name]
+                    self._warn(_notice(self._node, name, changed.path))
+
+    def _has_changed(self, part: Part) -> bool:
+        content = _content(part.value)
+        before = self._known.get(part.path)
+        if not content or content == before or not _is_working_state(part):
+            return False
+        if any(one.path.endswith("]") and one.path not in self._known for one in (part, *part.holders())):
+            return False  # under a key of its own
+        self._known[part.path] = content
+        return bool(before) or _is_conversation(part.value) or self._holds_item(part.value)
+
+    def _holds_item(self, value: Any) -> bool:
+        values = [value] if type(value) is str else _last_items(value)
+        texts = [one for one in values if type(one) is str]
+        for item in self._running:
+            fields = item.values() if type(item) is dict else [item]
+            words = [re.escape(str(field)) for field in fields if type(field) in (str, int) and field != ""]
+            if any(re.search(rf"(?<!\w){word}(?!\w)", text) for word in words for text in texts):
+                return True
+        return any(one is item for one in values for item in self._running)
+
+
+def _is_entered(part: Part) -> bool:
+    """A marked tool is there to change things, and `own_agents` sees to the agents that the lab knows."""
+    return not (_HARMLESS.search(part.name) or tool_options(part.value) or keeps_conversation(part.value))
+
+
+def _content(value: Any) -> str:
+    """Return a text that changes with a string or a list; "" for anything else, and for a list of numbers."""
+    if type(value) is str:
+        return str(hash(value))
+    if type(value) not in (list, deque):
+        return ""
+    last = _last_items(value)
+    if last and all(type(item) in (int, float) for item in last):
+        return ""
+    return f"{len(value)} {[hash(item) for item in last if type(item) is str]}"
+
+
+def _last_items(values: list[Any] | deque[Any]) -> list[Any]:
+    return (values if isinstance(values, list) else list(values))[-3:]
+
+
+def _is_working_state(part: Part) -> bool:
+    """Return whether a part is neither a list that collects results, nor a library's private bookkeeping."""
+    if _is_conversation(part.value):
+        return True
+    if _HARMLESS.search(part.name):
+        return False
+    owners = [holder.value for holder in part.holders() if is_instance(holder.value)]
+    if not owners:
+        return type(part.value) is str
+    if all(is_own_code(type(owner)) for owner in owners):
+        return True
+    return "._" not in part.path and not any(map(library_of, owners))
+
+
+def _is_conversation(value: Any) -> bool:
+    messages = _last_items(value) if type(value) in (list, deque) else []
+    return any("role" in (message if type(message) is dict else attributes_of(message)) for message in messages)
+
+
+def _notice(node: str, name: str, path: str) -> RunNotice:
+    text = f"items of {node!r} that run at once share `{name}` and change `{path}`, so their results may be mixed up"
+    fix = f"create `{name}` inside the function, or set concurrency=1"
+    return RunNotice(f"{node} shares {name}", f"{text}; {fix}")

@@ -1,0 +1,238 @@
+"""A global that cannot be pickled is built again or made by `setup=`, and its copy is compared with the original."""
+
+import importlib
+import sys
+import warnings
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.dag.code.identity.function_code import code_of
+from tests.runtime.kit import until
+from tests.worker.notebook_cells import new_notebook
+
+RUNNER = """
+class Runner:
+    def __init__(self, *tools, model='small', base_url='http://127.0.0.1:1/v1'):
+        self._guard = threading.Lock()
+        self.tools, self.model, self.base_url = list(tools), model, base_url
+        self.rows, self.calls = [], 0
+    def run(self):
+        self.calls += 1
+        return self.model
+    def insert(self, row): self.rows.append(row)
+    def load(self, row): self.insert(row)
+def refund(amount=1):
+    open('paid', 'w').close()
+"""
+SOLVE = "def solve(): return runner.run()"
+
+
+@pytest.fixture
+def cells(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(str(tmp_path))
+    run = new_notebook(monkeypatch, tmp_path)
+    run("import sqlite3, time", RUNNER)
+    yield run
+    sys.modules.pop("own_shop", None)
+
+
+@pytest.fixture
+def lab():
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        yield lab
+
+
+def start(lab, names, **options):
+    return lab.start(hx.Dag.of(hx.NodeSpec("solve", names["solve"], setup=names.get("configure"), **options)))
+
+
+def result(lab, names, **options):
+    return start(lab, names, **options).wait(60)["solve"]
+
+
+# -- built again
+
+
+@pytest.mark.parametrize(
+    "made",
+    [
+        "runner = Runner(model='large')",
+        "runner = Runner()\nrunner.model = 'large'",
+        "runner = Runner(model='large')\nrunner.run();",
+        "NAME = 'large'\ndef make(): return Runner(model=NAME)\nrunner = make()",
+        "inner = Runner(model='large')\nrunner = Runner(inner, model=inner.model)",
+        "def ask(): return runner.model\ninner = Runner(ask)\nrunner = Runner(inner, model='large')",
+        "if os.sep:\n    runner = Runner(model='large')\nelse:\n    runner = None",
+        "runners = {'a': Runner(model='large')}\ndef solve(): return runners['a'].run()",
+        "runner = Runner(model='large')\nrunner.pay = hx.tool(refund, approve=True)",
+        "ask = Runner(model='large').run\ndef solve(): return ask()",
+        "runner = Runner(hx.tool(refund, approve=lambda amount: amount in {'a', 'b'}), model='large')",
+    ],
+)
+def test_a_global_that_cannot_be_pickled_is_built_again(cells, lab, made):
+    with warnings.catch_warnings(action="error"):
+        assert result(lab, cells(SOLVE, made)) == "large"
+
+
+def test_the_run_lists_the_statements_without_keys(cells, lab):
+    run = start(lab, cells("runner = Runner(dict(api_key='invented'))", "runner.model = 'large'", SOLVE))
+    run.wait(60)
+    for text in ("\n".join(line.text for line in run.log()), str(run.code())):
+        assert "runner = Runner(" in text
+        assert "runner.model = 'large'" in text
+        assert "invented" not in text
+
+
+def test_use_changes_no_digest_but_an_edit_does(cells):
+    first = code_of(cells("runner = Runner()", SOLVE)["solve"])
+    assert first.known
+    assert code_of(cells("runner.run();")["solve"]) == first
+    assert code_of(cells("runner.model = 'large'")["solve"]) != first
+
+
+def test_an_object_of_a_module_is_imported(cells, lab, tmp_path):
+    (tmp_path / "own_shop.py").write_text(f"import threading\n{RUNNER}\nrunner = Runner()\nrunner.insert(1)")
+    importlib.invalidate_caches()
+    assert result(lab, cells("from own_shop import runner", "def solve(): return runner.rows")) == [1]
+
+
+@pytest.mark.parametrize(
+    "made",
+    [
+        "runner = open('ledger', 'w')",
+        "runner = sqlite3.connect(':memory:')",
+        "runner = Runner(sqlite3.connect(':memory:'))",
+        "runner = Runner(open('ledger', 'w').close())",
+        "runner = threading.Semaphore(2)",
+        "runner = Runner()\nrunner.insert(1)",
+        "runner = Runner()\nrunner.load(1)",
+        "runner = Runner()\nrunner.rows.append(1)",
+        "for name in 'ab':\n    runner = Runner(model=name)",
+        "exec('runner = Runner()')",
+    ],
+)
+def test_what_must_not_run_again_is_refused_and_setup_is_named(cells, lab, made):
+    with pytest.raises(hx.SchemaError, match=r"`runner`.*setup="):
+        start(lab, cells(made, SOLVE))
+
+
+@pytest.mark.filterwarnings("ignore:.*has not run")
+@pytest.mark.parametrize("made", ["runner = Runner(pay())", "runner = Runner()\ndef configure(): pay()"])
+def test_no_action_runs_while_globals_are_built(cells, lab, tmp_path, made):
+    names = cells("pay = hx.tool(refund)", made, SOLVE)
+    (tmp_path / "paid").unlink(missing_ok=True)
+    with pytest.raises(hx.RunFailed, match="refund has not run"):
+        result(lab, names)
+    assert not (tmp_path / "paid").exists()
+
+
+# -- compared
+
+
+@pytest.mark.parametrize(
+    ("change", "named"),
+    [
+        ("each.tools[0] = hx.tool(refund, approve=True)", "refund.*lost its mark"),
+        ("each.tools.append(hx.tool(refund))", "refund.*missing"),
+        ("each.run = hx.tool(each.run, key=lambda: 1)", "run.*lost its mark"),
+        ("each.tools[1] = hx.tool(refund, approve=lambda amount: amount > 5)", "refund.*other rules"),
+        ("each.model = 'large'", "small there, not large"),
+        ("each.base_url = 'http://me:hush@127.0.0.1:2/hush'", "not http://127.0.0.1:2;"),
+    ],
+)
+def test_a_copy_that_differs_fails_the_node_also_after_a_good_run(cells, lab, change, named):
+    names = cells("runner = Runner(refund, hx.tool(refund, approve=lambda amount: amount > 50))", SOLVE)
+    assert result(lab, names) == "small"
+    cells(f"for each in [runner, Runner(0, 0)]:\n    {change}")
+    with pytest.raises(hx.RunFailed, match=f"`runner`.*{named}.*setup="):
+        result(lab, names, retries=1, backoff=0)
+
+
+def test_a_pickle_that_drops_the_model_fails_the_node(cells, lab):
+    lossy = "class Lossy(Runner):\n    def __reduce__(self): return Lossy, ()"
+    with pytest.raises(hx.RunFailed, match=r"runner\.model"):
+        result(lab, cells(lossy, "runner = Lossy(model='large')", SOLVE))
+
+
+def test_a_host_from_the_workers_environment_only_warns(cells, lab, monkeypatch):
+    monkeypatch.setenv("SHOP_SERVER", "http://127.0.0.1:2")
+    names = cells("runner = Runner(base_url=os.environ['SHOP_SERVER'] + '/v1')", SOLVE)
+    monkeypatch.setenv("SHOP_SERVER", "http://127.0.0.1:3")
+    with pytest.warns(UserWarning, match="SHOP_SERVER"):
+        assert result(lab, names) == "small"
+
+
+def test_other_state_that_is_lost_warns(cells, lab):
+    with pytest.warns(UserWarning, match=r"`runner\.rows`.*setup="):
+        result(lab, cells("runner = Runner()", "list(map(runner.insert, 'ab'));", SOLVE))
+
+
+# -- setup=
+
+CONNECT = """
+db = None
+def connect():
+    global db
+    if db is None:
+        db = sqlite3.connect(':memory:', check_same_thread=False)
+def configure(): connect()
+def count(): return db.execute('select 7').fetchone()[0]
+"""
+
+
+@pytest.mark.parametrize("call", ["count()", "runner.tools[0]()"])
+def test_what_setup_assigns_is_neither_copied_nor_hashed(cells, lab, call):
+    names = cells(CONNECT, "runner = Runner(count)", f"@hx.node(setup=configure)\ndef solve(): return {call}")
+    before = names["solve"].spec.digest
+    cells("configure()")
+    assert names["solve"].spec.digest == before
+    assert lab.start(hx.Dag.of(names["solve"])).wait(60)["solve"] == 7
+
+
+def test_setup_can_be_in_a_module(cells, lab, tmp_path):
+    (tmp_path / "own_shop.py").write_text(f"import sqlite3\n{CONNECT}")
+    importlib.invalidate_caches()
+    names = cells("import own_shop\nconfigure = own_shop.configure", "def solve(): return own_shop.db is not None")
+    assert result(lab, names)
+
+
+def test_setup_runs_before_globals_are_built(cells, lab, tmp_path):
+    names = cells("def configure(): os.mkdir('data')", "configure()", "runner = Runner(os.listdir('data'))", SOLVE)
+    (tmp_path / "data").rmdir()
+    assert result(lab, names) == "small"
+
+
+def test_setup_may_configure_a_global_and_is_part_of_the_code(cells, lab):
+    cells("runner = Runner()", SOLVE)
+    for model in ("large", "huge"):
+        assert result(lab, cells(f"def configure(): runner.model = {model!r}"), cache=True) == model
+
+
+def test_a_setup_that_raises_fails_the_node(cells, lab):
+    with pytest.raises(hx.RunFailed, match=r"setup=configure.*ZeroDivisionError"):
+        result(lab, cells("def configure(): 1 / 0", "def solve(): return 1"))
+
+
+HANGS = "def configure():\n    refund()\n    while True: time.sleep(0.01)\ndef solve(item=0): return 1"
+
+
+@pytest.mark.parametrize("options", [{}, {"each": "items", "params": {"items": [1]}}])
+def test_the_timeout_stops_a_setup_that_hangs(cells, lab, options):
+    with pytest.raises(hx.RunFailed, match=r"setup=configure.*TimeoutError"):
+        result(lab, cells(HANGS.replace("item=0", "items=0")), timeout=0.1, **options)
+
+
+def test_a_setup_that_hangs_holds_up_no_other_node(cells, lab, tmp_path):
+    names = cells(HANGS)
+    hanging = start(lab, names)
+    until((tmp_path / "paid").exists)
+    assert lab.start(hx.Dag.of(names["solve"])).wait(60)["solve"] == 1
+    hanging.cancel()
+
+
+@pytest.mark.parametrize("setup", ["configure", lambda path: None])
+def test_setup_must_be_a_function_without_parameters(setup):
+    with pytest.raises(hx.SchemaError, match="setup"):
+        hx.NodeSpec("solve", lambda: 1, setup=setup)
