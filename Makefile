@@ -120,6 +120,7 @@ test-frameworks: install ## tools under the newest agent frameworks, from enviro
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
 		tests/worker/test_model_settings.py
+	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
 		tests/agents/test_hosts.py

@@ -28,10 +28,11 @@ POLL_INTERVAL = 0.1  #: seconds; a node's timeout cannot interrupt a thread that
 CONTENT_HEADERS = ("content-encoding", "content-length", "transfer-encoding")
 _RECORDED = done_future(None)
 _REJECTED = (400, 422)
-#: Errors before any byte is sent, by the names of their classes in httpx, requests and urllib3.
+#: Errors before any byte is sent, by the names of their classes in httpx, requests, botocore and urllib3.
 _UNSENT = """ConnectError ConnectTimeout ConnectTimeoutError InvalidHeader InvalidProxyURL InvalidSchema InvalidURL
 LocalProtocolError NameResolutionError NewConnectionError PoolTimeout ProxyError SSLCertVerificationError
-UnicodeEncodeError UnsupportedProtocol ClientConnectorError ClientConnectorDNSError"""
+UnicodeEncodeError UnsupportedProtocol ClientConnectorError ClientConnectorDNSError EndpointConnectionError
+ProxyConnectionError"""
 _UNREACHABLE = frozenset({*_UNSENT.split(), "ResponseError"})  # the last: urllib3 has retried after error statuses
 _without_usage: set[tuple[str, str]] = set()  # addresses and models that reject `stream_options`
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from ..core.base.frozen import FrozenDict
 from ..core.runs.model_calls import DEFAULT_MODELS, MILLION, Models
+from .formats.bedrock import BedrockConverse
 from .formats.format import ModelAnswer, TokenUsage
 
 if TYPE_CHECKING:
@@ -112,6 +113,8 @@ def _find_public(address: str, model: str) -> tuple[Provider, ModelInfo] | None:
 
     by_host = (None, address) if "://" in address else (address, None)
     places: list[tuple[str | None, str | None]] = [by_host]
+    if address.endswith(BedrockConverse.paths):  # a private endpoint has another host
+        places.append(("aws", None))
     if model.startswith("ft:"):  # OpenAI's mark of a fine-tuned model
         places.append(("openai", None))
     if ":" not in model:  # a tag, as in "deepseek-r1:7b", marks somebody's own copy

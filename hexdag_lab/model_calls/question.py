@@ -29,7 +29,9 @@ _OTHER_NAME = {"max_tokens": "max_completion_tokens", "max_completion_tokens": "
 def writes_text(address: str) -> bool:
     """Return whether an address takes a question."""
     api_format = format_of(urlsplit(address).path)
-    return api_format is not None and api_format.operation != "embeddings" and not address.endswith("/compact")
+    if api_format is None or api_format.provider == "aws.bedrock":  # its requests are usually signed
+        return False
+    return api_format.operation != "embeddings" and not address.endswith("/compact")
 
 
 def has_renamed_limit(url: str) -> bool:

@@ -14,6 +14,7 @@ from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 from weakref import WeakKeyDictionary
 
 from ..import_hooks import on_import
+from .event_stream import EVENT_STREAM, frames_of, is_stored_form
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -62,6 +63,8 @@ class MadeResponse(NamedTuple):
 
     @classmethod
     def of(cls, status: int, content_type: str, content: bytes) -> MadeResponse:
+        if content_type == EVENT_STREAM and is_stored_form(content):
+            content = frames_of(content)
         chunks = iter([content])
         return cls(status, {"content-type": content_type}, lambda: done_future(next(chunks, b"")))
 

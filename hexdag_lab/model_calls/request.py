@@ -29,7 +29,7 @@ _GZIP = b"\x1f\x8b"
 MAX_UNPACKED_BYTES = 100_000_000  #: of a compressed request; no provider takes more
 ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
 #: Its bytes say little about its tokens.
-_ATTACHMENT = re.compile(rb'(?:;base64,|"data": ?"|"images": ?\[ ?")[A-Za-z0-9+/_=-]{5000,}')
+_ATTACHMENT = re.compile(rb'(?:;base64,|"(?:data|bytes)": ?"|"images": ?\[ ?")[A-Za-z0-9+/_=-]{5000,}')
 
 
 @dataclass(frozen=True)
@@ -106,10 +106,17 @@ class ModelRequest:
     def option_headers(self) -> dict[str, str]:
         return {name: value for name, value in self.headers.items() if name.startswith(OPTION_HEADERS)}
 
+    @property
+    def is_signed(self) -> bool:
+        """Whether it has a signature of AWS in place of a key."""
+        return self.headers.get("authorization", "").startswith("AWS4-")
+
     @cached_property
     def keys(self) -> dict[str, str]:
         """Its keys, by the name of their header, or by "?NAME" in the query."""
         keys = {name: self.headers[name].removeprefix("Bearer ") for name in KEY_HEADERS if self.headers.get(name)}
+        if self.is_signed:  # the rest of the header differs in each request
+            keys["authorization"] = keys["authorization"].partition("/")[0]
         return keys | {f"?{name}": value for name, value in self._query if name in KEY_PARAMETERS}
 
     @cached_property

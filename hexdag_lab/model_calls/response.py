@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 
+from .event_stream import EVENT_STREAM, is_stored_form, take_events
 from .formats.format import ApiFormat, Json, ModelAnswer, as_object
 
-_STREAM_TYPES = ("text/event-stream", "application/x-ndjson")
+_STREAM_TYPES = ("text/event-stream", "application/x-ndjson", EVENT_STREAM)
 _OTHER_FIELDS = (b"event:", b"id:", b"retry:", b":")  # of an event, besides "data:"
 _DONE = b"[DONE]"
 
@@ -35,6 +36,8 @@ class ResponseReader:
         self._format = api_format
         self._hides_usage = hides_usage and self.is_stream
         self._passed: list[bytes] = []
+        self._is_framed = self.is_ok and content_type == EVENT_STREAM
+        self._unread_frames = bytearray()
         self._unfinished: list[bytes] = []  # the beginning of a line, which may have a whole image
         self._stray_lines: list[bytes] = []  # Gemini ends a stream that fails with plain JSON, on several lines
         self._is_inside_event = self._is_hiding = False
@@ -54,11 +57,23 @@ class ResponseReader:
 
     @property
     def content(self) -> bytes:
-        """All that the caller has got."""
+        """All that the caller has got. A binary stream has its stored form."""
         return b"".join(self._passed)
 
     def feed(self, chunk: bytes) -> bytes:
         """Read a chunk, and return what the caller gets now."""
+        if not self._is_framed:
+            return self.feed_text(chunk)
+        self._unread_frames += chunk
+        try:
+            for event in take_events(self._unread_frames):
+                self.feed_text(json.dumps(event).encode() + b"\n")
+        except (ValueError, RecursionError):
+            self.answer.note_error("the stream is damaged")
+        return chunk
+
+    def feed_text(self, chunk: bytes) -> bytes:
+        """Like `feed`, for anything but binary frames."""
         if self.is_stream:
             *lines, rest = chunk.split(b"\n")
             if lines:
@@ -137,6 +152,9 @@ def _parse(content: bytes) -> object:
 def read_response(api_format: ApiFormat, status: int, content_type: str, content: bytes) -> ResponseReader:
     """Read a response that is already there."""
     reader = ResponseReader(api_format, status, content_type)
-    reader.feed(content)
+    if is_stored_form(content):
+        reader.feed_text(content)
+    else:
+        reader.feed(content)
     reader.finish()
     return reader

@@ -33,10 +33,12 @@ def _objections(request: ModelRequest, route: ModelRoute, given_ids: Container[s
     api_format, body = request.format, request.body
     if body.get("model") not in (None, route.model, f"models/{route.model}"):  # Gemini's is in the path
         yield "the request names two models; keep the run's"
+    if request.is_signed:
+        yield "a sandbox has no credentials of AWS to sign it with; let the run use a key in AWS_BEARER_TOKEN_BEDROCK"
     for name, digest in options_of(request):
         if digest not in route.options:
             yield f"{name} differs from the run's own calls; change only the content, sampling options and tools"
-    tools = body.get("tools") or []
+    tools = api_format.tools(body) or []
     are_functions = isinstance(tools, list) and all(
         isinstance(each, dict) and api_format.is_function_tool(each) for each in tools
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 from .anthropic import AnthropicMessages, AnthropicOnVertex
+from .bedrock import BedrockConverse
 from .format import ApiFormat
 from .gemini import GeminiContent, GeminiEmbeddings
 from .ollama import OllamaChat, OllamaEmbeddings, OllamaGenerate
@@ -18,6 +19,7 @@ FORMATS: tuple[ApiFormat, ...] = (
     OpenAIResponses(),
     AnthropicMessages(),
     AnthropicOnVertex(),
+    BedrockConverse(),
     GeminiContent(),
     GeminiEmbeddings(),
     OllamaChat(),

@@ -216,6 +216,10 @@ class ApiFormat(ABC):
         """Whether an event is the one that `with_usage` has asked for."""
         return False
 
+    def tools(self, body: Json) -> object:
+        """Return the list of the tools that a request offers."""
+        return body.get("tools")
+
     def is_function_tool(self, tool: Json) -> bool:
         """Whether the caller runs a tool, and not the provider."""
         return tool.get("type") == "function"

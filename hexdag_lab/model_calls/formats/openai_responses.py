@@ -13,6 +13,7 @@ from .format import (
     PromptPart,
     TokenUsage,
     ToolResult,
+    ToolUse,
     as_object,
     as_text,
     chat_message,
@@ -29,7 +30,10 @@ _SAMPLING = """max_output_tokens parallel_tool_calls reasoning.effort reasoning.
 temperature text tool_choice top_logprobs top_p truncation"""
 _PARTS = """message input_text input_image input_file output_text refusal function_call function_call_output reasoning
 summary_text reasoning_text item_reference custom_tool_call custom_tool_call_output direct compaction"""
-_TOOL_CALLS = ("function_call", "custom_tool_call")
+#: The API defines these tools, but the caller runs them.
+_BUILT_IN_CALLS = ("shell_call", "local_shell_call", "apply_patch_call", "computer_call")
+_TOOL_CALLS = ("function_call", "custom_tool_call", *_BUILT_IN_CALLS)
+_BUILT_IN_OUTPUTS = tuple(f"{kind}_output" for kind in _BUILT_IN_CALLS)
 _PROVIDER_CALLS = ("web_search_call", "file_search_call", "code_interpreter_call", "image_generation_call", "mcp_call")
 
 
@@ -53,10 +57,9 @@ class OpenAIResponses(ApiFormat):
         yield PromptPart("user", as_text(body.get("input")))
         for item in objects_in(body.get("input")):
             if item.get("type") in _TOOL_CALLS:
-                yield PromptPart.of_call(tool_use(item.get("name"), _arguments_of(item), item.get("call_id")))
-            elif "call_id" in item and "output" in item:
-                output = item["output"]
-                yield PromptPart.of_result(text_of_content(output), "", item["call_id"], images_in(output))
+                yield PromptPart.of_call(_tool_use(item))
+            elif _is_result(item):
+                yield _result_of(item)
             elif item.get("type") in ("message", None):
                 content = item.get("content")
                 yield PromptPart.of_message(item.get("role"), text_of_content(content), images_in(content))
@@ -65,8 +68,8 @@ class OpenAIResponses(ApiFormat):
         return bool(body.get("previous_response_id") or body.get("conversation"))
 
     def tool_results(self, body: Json) -> list[ToolResult]:
-        results = (each for each in objects_in(body.get("input")) if "call_id" in each and "output" in each)
-        return [ToolResult(as_text(each["call_id"]), text_of_content(each["output"])) for each in results]
+        results = (_result_of(item) for item in objects_in(body.get("input")) if _is_result(item))
+        return [ToolResult(each.id, each.text) for each in results]
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return first_count(body, "max_output_tokens") or default
@@ -95,29 +98,64 @@ class OpenAIResponses(ApiFormat):
 def _message(item: Json) -> ChatMessage:
     match item.get("type"):
         case kind if kind in _TOOL_CALLS:
-            return chat_message("assistant", str(tool_use(item.get("name"), _arguments_of(item))))
-        case "function_call_output" | "custom_tool_call_output":
-            return chat_message("tool", text_of_content(item.get("output")))
+            return chat_message("assistant", str(_tool_use(item)))
+        case kind if kind in ("function_call_output", "custom_tool_call_output", *_BUILT_IN_OUTPUTS):
+            return chat_message("tool", _result_of(item).text)
         case "message" | None if "content" in item:
             return chat_message(item.get("role"), text_of_content(item["content"]))
     return chat_message("assistant", placeholder(item))
 
 
-def _arguments_of(call: Json) -> object:
-    return call.get("arguments", call.get("input"))
+def _tool_use(call: Json) -> ToolUse:
+    if call["type"] not in _BUILT_IN_CALLS:
+        return tool_use(call.get("name"), call.get("arguments", call.get("input")), call.get("call_id"))
+    fields = as_object(call.get("action") or call.get("operation")) or {"actions": call.get("actions")}
+    # An SDK sends the call back with or without its empty fields.
+    arguments = {name: value for name, value in fields.items() if value is not None}
+    return tool_use(call["type"].removesuffix("_call"), arguments, call.get("call_id"))
+
+
+def _is_result(item: Json) -> bool:
+    return item.get("type") in _BUILT_IN_OUTPUTS or ("call_id" in item and "output" in item)
+
+
+def _result_of(item: Json) -> PromptPart:
+    output = item.get("output")
+    match item.get("type"):
+        case "shell_call_output" if isinstance(output, list):
+            output = "\n".join(map(_text_of_command, objects_in(output)))
+        case "apply_patch_call_output":
+            output = ": ".join(filter(None, [as_text(item.get("status")), as_text(output)]))
+        case "computer_call_output":
+            output = [{**as_object(output), "type": "input_image"}]
+    call_id = item.get("call_id") or item.get("id")  # the output of a local shell has only the latter
+    return PromptPart.of_result(text_of_content(output), "", call_id, images_in(output))
+
+
+def _text_of_command(output: Json) -> str:
+    lines = [as_text(output.get("stdout")), as_text(output.get("stderr"))]
+    outcome = as_object(output.get("outcome"))
+    if outcome.get("type") == "timeout":
+        lines.append("[timed out]")
+    elif code := outcome.get("exit_code"):
+        lines.append(f"[exit code {code}]")
+    return "\n".join(filter(None, lines))
 
 
 def _read_response(response: Json, answer: ModelAnswer) -> None:
     output = objects_in(response.get("output"))
     if output:  # it repeats what a stream has sent
         answer.pieces.clear()
+    answered = [item.get("call_id") for item in output if _is_result(item)]
     for item in output:
         if item.get("type") == "message" and item.get("role") != "user":  # a compaction repeats the user's messages
             answer.write(text_of_content(item.get("content")))
         elif item.get("type") == "reasoning":
             answer.think(text_of_content(item.get("content") or item.get("summary")))
+        elif item.get("type") in _BUILT_IN_CALLS and item.get("call_id") in answered:  # in the provider's container
+            answer.provider_tools += (_tool_use(item).name,)
         elif item.get("type") in _TOOL_CALLS:
-            answer.add_tool(item.get("name"), _arguments_of(item), item.get("call_id"))
+            answer.tools[len(answer.tools)] = _tool_use(item)
         elif item.get("type") in _PROVIDER_CALLS:
             answer.provider_tools += (as_text(item.get("name")) or item["type"].removesuffix("_call"),)
     answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from types import ModuleType
 
+from .botocore import hook_botocore
 from .dspy import hook_dspy
 from .google_genai import hook_google_genai
 from .httpx import hook_httpx
@@ -14,6 +15,7 @@ STACKS: dict[str, Callable[[ModuleType], None]] = {
     "httpx": hook_httpx,
     "httpx2": hook_httpx,
     "requests.adapters": hook_requests,
+    "botocore.httpsession": hook_botocore,
     "google.genai._api_client": hook_google_genai,
     "dspy._vendor.lm15.transports": hook_dspy,
 }

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from ..exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
 from ..formats import format_of
-from ..recorder import current_recorder
+from ..recorder import current_recorder, recording
 
 CHUNK_BYTES = 65_536
 SMALL_CHUNK_BYTES = 512  #: as in `iter_lines`, for a urllib3 that waits until a chunk is full
@@ -23,21 +23,21 @@ def hook_requests(adapters: Any) -> None:
     @wraps(real_send)
     def send(adapter: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
         def send_content(content: bytes | None) -> BlockingResponse:
-            got = real_send(adapter, _with_content(buffered, content), *args, **kwargs)
-            return BlockingResponse(got.status_code, got.headers, _chunks_of(got.raw), got.raw.close, got)
+            with recording(None):
+                got = real_send(adapter, _with_content(buffered, content), *args, **kwargs)
+            return BlockingResponse(got.status_code, got.headers, chunks_of(got.raw), got.raw.close, got)
 
         recorder = current_recorder()
         if recorder is None or not _may_be_call(request):
             return real_send(adapter, request, *args, **kwargs)
         buffered = buffer_request(request)
-        headers = {name: _as_text(value) for name, value in request.headers.items()}
-        if (call := TappedCall.begin(recorder, request.url, headers, as_bytes(buffered.body))) is None:
+        if (call := TappedCall.begin(recorder, request.url, headers_of(request), as_bytes(buffered.body))) is None:
             return real_send(adapter, buffered, *args, **kwargs)
         response = exchange(call, send_content)
         if response.original is None:
-            return adapter.build_response(request, _RawResponse(response))
+            return adapter.build_response(request, RawResponse(response))
         original = response.original
-        original.raw = _RawResponse(response, original.raw)
+        original.raw = RawResponse(response, original.raw)
         original.request = request
         return original
 
@@ -65,6 +65,10 @@ def as_bytes(data: str | bytes) -> bytes:
     return data.encode(errors="replace") if isinstance(data, str) else bytes(data)
 
 
+def headers_of(request: Any) -> dict[str, str]:
+    return {name: _as_text(value) for name, value in request.headers.items()}
+
+
 def _as_text(header: str | bytes) -> str:
     return header.decode("latin-1") if isinstance(header, bytes) else header
 
@@ -80,15 +84,15 @@ def _with_content(request: Any, content: bytes | None) -> Any:
     return copy
 
 
-def _chunks_of(raw: Any) -> Iterator[bytes]:
+def chunks_of(raw: Any) -> Iterator[bytes]:
     if raw.chunked or not hasattr(raw, "read1"):
         yield from raw.stream(CHUNK_BYTES if raw.chunked else SMALL_CHUNK_BYTES, decode_content=True)
     else:
         yield from iter(lambda: raw.read1(CHUNK_BYTES, decode_content=True), b"")
 
 
-class _RawResponse(io.RawIOBase):
-    """As much of urllib3's response as requests and its users need."""
+class RawResponse(io.RawIOBase):
+    """As much of urllib3's response as requests, botocore and their users need."""
 
     def __init__(self, response: BlockingResponse, original: Any = None) -> None:
         self.status, self.headers = response.status, response.headers
