@@ -31,6 +31,7 @@ _URL = re.compile(r"(?P<scheme>[\w+]+://)?([^/]*@)?(?P<host>[^/?#]*)(?P<path>[^?
 _HOST_VARIABLE = re.compile(r"URL|BASE|HOST|ENDPOINT|REGION|LOCATION|PORT")
 #: Attributes that differ between two equal objects, or that must not be stored.
 _INCIDENTAL = re.compile(r"cache|key|token|secret|password|time(?!out)|count|calls|(id|_at)$", re.IGNORECASE)
+_NUMBERS = SCALARS - {str}
 _NONE = "none"
 
 #: Objects that a node has had already, and may have changed on purpose.
@@ -88,6 +89,8 @@ def _is_entered(part: Part) -> bool:
 
 def _fact_of(variable: str, part: Part, *, with_state: bool) -> Fact | None:
     value = part.value
+    if type(value) in _NUMBERS and not with_state:  # most parts, so this saves time
+        return None
     if (options := tool_options(value)) is not None:
         rules = [(name, _rule(rule)) for name, rule in options._asdict().items() if rule]
         return Fact(variable, part.path, "tool", str(cells_of(value).get("name")), _digest(rules))

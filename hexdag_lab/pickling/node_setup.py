@@ -41,6 +41,12 @@ def run_setup(setup: Callable[[], Any], supervise: Supervise) -> None:
             give_to_recipes(module_of(function), name, function.__globals__[name])
 
 
+def declare_globals(setup: Callable[[], Any]) -> None:
+    """Give code that is only inspected the names that `setup=` would assign, so that a proposed text may use them."""
+    for function, name in assignments(setup):
+        function.__globals__.setdefault(name, None)
+
+
 def advise_setup(variable: str) -> str:
     """Return the advice for a global that cannot be copied."""
     declaration = f"`global {variable}`" if variable.isidentifier() else "`global`"

@@ -20,7 +20,7 @@ import re
 import sys
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import lru_cache, partial, singledispatch
 from hashlib import sha256
@@ -64,7 +64,7 @@ from . import clients, context_variables, encrypted_code, limiters, module_files
 from .comparison import Fact, compare, facts_of
 from .global_objects import Part
 from .loop_connections import separate_by_loop
-from .node_setup import Supervise, advise_setup, run_setup
+from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .traits import Traits, agents_in_modules, find_traits
@@ -104,6 +104,7 @@ class Loaded(NamedTuple):
     preview: Any = None  # as in `NodeSpec`
     sample: Callable[..., Any] | None = None
     setup: Callable[[], Any] | None = None
+    unchecked: Sequence[Fact] = ()  # of a copy that no attempt has loaded; they stay with it if it is packed again
 
     def with_classes(self, classes: Mapping[tuple[str, str], type]) -> Loaded:
         """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
@@ -334,7 +335,9 @@ def unpack(
             if has_setup:
                 file.seek(len(_SETUP))
                 setup = unpickler.load()
-                if supervise is not None:
+                if supervise is None:
+                    declare_globals(setup)
+                else:
                     run_setup(setup, supervise)
             found = unpickler.load()
         if variables_in(data) is not None:
@@ -414,17 +417,19 @@ class _Loaded:
         key = ("" if run is None else run.scope, digest, clients.environment_digest() if variables else b"")
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
-            # Else a retry would continue the failed attempt's conversation, if it came to the same worker.
-            # And `setup=` runs for each attempt, because another node may have undone its work.
-            if found is None or (run is not None and (found.setup or (traits_of(data) or Traits()).agent)):
+            if found is None or (run is not None and _is_loaded_afresh(found, data)):
                 unlocked = None if run is None else partial(self._unlocked, supervise)
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
                     found = Loaded(*unpack(data, digest, classes, key[0], unlocked))
+                facts = found.unchecked or facts_in(data)
                 if run is not None:
-                    _compare_with_original(found, data, run)
+                    _compare_with_original(found, facts, run)
                 found = self._found[key] = found._replace(
-                    parameters=parameters_of(found.fn), has_safe_points=has_safe_points(found.fn), brought=classes
+                    parameters=parameters_of(found.fn),
+                    has_safe_points=has_safe_points(found.fn),
+                    brought=classes,
+                    unchecked=facts if run is None else (),
                 )
             self._found.move_to_end(key)
             while len(self._found) > self._most:
@@ -466,8 +471,12 @@ class _Loaded:
 load = _Loaded(256)
 
 
-def _compare_with_original(loaded: Loaded, data: bytes, run: RunCode) -> None:
-    facts = facts_in(data)
+def _is_loaded_afresh(cached: Loaded, data: bytes) -> bool:
+    """A retry must not continue an agent's conversation, and another node may have undone the work of `setup=`."""
+    return bool(cached.unchecked or cached.setup or (traits_of(data) or Traits()).agent)
+
+
+def _compare_with_original(loaded: Loaded, facts: Sequence[Fact], run: RunCode) -> None:
     if run.stand_in is not None:  # a sandbox gets no server
         facts = [fact for fact in facts if fact.kind != "address"]
     if facts:

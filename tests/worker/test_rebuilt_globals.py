@@ -67,6 +67,7 @@ def result(lab, names, **options):
         "if os.sep:\n    runner = Runner(model='large')\nelse:\n    runner = None",
         "runners = {'a': Runner(model='large')}\ndef solve(): return runners['a'].run()",
         "runner = Runner(model='large')\nrunner.pay = hx.tool(refund, approve=True)",
+        "NAME = 'large'\ndef make(): return Runner(model=NAME)\nrunner = make()\ndel make, NAME",
         "ask = Runner(model='large').run\ndef solve(): return ask()",
         "runner = Runner(hx.tool(refund, approve=lambda amount: amount in {'a', 'b'}), model='large')",
     ],
@@ -150,6 +151,15 @@ def test_a_copy_that_differs_fails_the_node_also_after_a_good_run(cells, lab, ch
         result(lab, names, retries=1, backoff=0)
 
 
+def test_a_proposed_text_does_not_get_past_the_comparison(cells, lab):
+    run = start(lab, cells("runner = Runner()", "for each in [runner, Runner()]: each.model = 'large'", SOLVE))
+    with pytest.raises(hx.RunFailed, match="differs"):
+        run.wait(60)
+    run.rewrite("solve", "def solve(): return runner.model")
+    with pytest.raises(hx.RunFailed, match="differs"):
+        run.wait(60)
+
+
 def test_a_pickle_that_drops_the_model_fails_the_node(cells, lab):
     lossy = "class Lossy(Runner):\n    def __reduce__(self): return Lossy, ()"
     with pytest.raises(hx.RunFailed, match=r"runner\.model"):
@@ -189,6 +199,21 @@ def test_what_setup_assigns_is_neither_copied_nor_hashed(cells, lab, call):
     cells("configure()")
     assert names["solve"].spec.digest == before
     assert lab.start(hx.Dag.of(names["solve"])).wait(60)["solve"] == 7
+
+
+def test_a_proposed_text_keeps_the_setup_and_its_globals(cells, lab):
+    run = start(lab, cells(CONNECT, "configure()", "def solve(): return count()"))
+    run.wait(60)
+    assert "lacks" not in str(run.code())
+    run.rewrite("solve", "def solve(): return count() + db.total_changes + 1")
+    assert run.wait(60)["solve"] == 8
+
+
+@pytest.mark.dask
+def test_a_worker_process_runs_setup_and_builds_globals(cells, dask):
+    names = cells(CONNECT, "runner = Runner(count)", "def solve(): return runner.tools[0]()")
+    with hx.Lab(pool=dask, store="memory://") as lab:
+        assert result(lab, names) == 7
 
 
 def test_setup_can_be_in_a_module(cells, lab, tmp_path):

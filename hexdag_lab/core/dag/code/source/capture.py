@@ -25,6 +25,7 @@ from ....base.safe_text import python_lines
 from ....base.secrets import HIDDEN, MIN_KNOWN_LENGTH
 from ....base.typed import Typed
 from ...node import NodeSpec, live_parts
+from ..assigned_globals import assigned_globals
 from ..identity.clients.finding import recipe_of
 from ..identity.clients.recipe import ClientRecipe
 from ..identity.content_digest import scope_of
@@ -82,7 +83,7 @@ def _source_of(spec: NodeSpec) -> NodeSource:
     """Return the source of a node's function, of its options that are code, and of the classes of its parameters."""
     fn = plain_function(spec.fn)
     undecorated = as_written(fn)
-    capture = Capture(undecorated, spec.data)
+    capture = Capture(undecorated, spec.data, setup=spec.setup and spec.setup.fn)
     # A library's function has no text of ours, so the notebook or script imports it.
     module = module_of(undecorated) if capture.is_users(undecorated) else "__main__"
 
@@ -119,10 +120,12 @@ class Capture:
         root: The node's function. Its package counts as the user's own code.
         params: The node's parameters, whose strings may name globals.
         most: The most items of a constant that is written out.
+        setup: The node's `setup=`. The globals that it assigns need no definition.
     """
 
-    def __init__(self, root: Any, params: Any, most: int = MOST_ITEMS) -> None:
-        self._walk = FullDigest(root, Reading(), params)  # so that the text covers the same names as the digest
+    def __init__(self, root: Any, params: Any, most: int = MOST_ITEMS, *, setup: Any = None) -> None:
+        reading = Reading() if setup is None else Reading(assigned_globals(setup))
+        self._walk = FullDigest(root, reading, params)  # so that the text covers the same names as the digest
         self._most = most
         self._secrets: dict[str, SecretGlobals] = {}  # by module
         self._values: dict[GlobalName, Any] = {}

@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import lru_cache
 from itertools import islice
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
@@ -17,8 +18,11 @@ from ..reading import Reading
 from .libraries import CODE, MAX_PARTS, VIEWS, has_base, is_compiled_graph
 
 SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes})
+_NO_INSTANCES = SCALARS | {list, tuple, dict, set, frozenset, BuiltinFunctionType}
 #: `pickle` refuses these classes, but the lab's pickler has its own way for them.
-_SENT_ANYWAY = frozenset({"BaseRetrying", "cached_property", "getset_descriptor", "singledispatchmethod", "Logger"})
+_SENT_ANYWAY = frozenset(
+    {"BaseRetrying", "cached_property", "getset_descriptor", "singledispatchmethod", "Logger", "PickleBuffer"}
+)
 _OPEN = re.compile(r"_IOBase|socket|mmap|Popen|Shelf|\w*([Cc]onnection|[Cc]ursor)")
 #: A new lock, queue or generator would not be the one that the user's other code uses.
 _PRIMITIVES = frozenset({"builtins", "_contextvars", "_thread", "threading", "_queue", "queue", "multiprocessing"})
@@ -27,9 +31,7 @@ _PRIMITIVES = frozenset({"builtins", "_contextvars", "_thread", "threading", "_q
 def is_instance(value: Any) -> bool:
     """Return whether a value is an object with state, and neither code nor plain data."""
     kind = type(value)
-    if kind in SCALARS or kind in (list, tuple, dict, set, frozenset, BuiltinFunctionType):
-        return False
-    return not issubclass(kind, CODE)
+    return kind not in _NO_INSTANCES and not issubclass(kind, CODE)
 
 
 def needs_rebuilding(value: Any, reading: Reading, has_recipe: Callable[[Any], bool]) -> bool:
@@ -53,7 +55,7 @@ def _unpicklable_parts(value: Any, reading: Reading, has_recipe: Callable[[Any],
     seen = {id(value)}
     parts: list[tuple[Any, Any]] = [(value, None)]
     for part, outer_pool in islice(parts, MAX_PARTS):  # grows during the loop
-        if part is not value and has_recipe(part):
+        if part is not value and is_instance(part) and has_recipe(part):
             continue
         # A client that was used keeps idle connections, which a new one opens when it needs them.
         pool = part if type(part).__name__.endswith(("Pool", "Connector")) else outer_pool
@@ -69,7 +71,7 @@ def _unpicklable_parts(value: Any, reading: Reading, has_recipe: Callable[[Any],
 
 def _pickled_with(value: Any, reading: Reading) -> list[Any] | None:
     """Return the objects that the lab pickles as parts of a value, without globals; None if it cannot pickle it."""
-    kind = type(value)
+    kind: type = type(value)
     if kind is dict:
         # pydantic keeps the globals of a function that it validates.
         is_namespace = value is getattr(sys.modules.get("__main__"), "__dict__", None)
@@ -78,19 +80,21 @@ def _pickled_with(value: Any, reading: Reading) -> list[Any] | None:
         return list(islice(value, MAX_PARTS))
     if kind is FunctionType:
         return _closure_of(value)
-    if issubclass(kind, (*CODE, *VIEWS)) or _is_sent_anyway(value):
+    if _is_sent_anyway(kind):
         return []
+    if kind.__name__ == "ContextVar":  # only a notebook's own is sent
+        return [] if id(value) in map(id, list(vars(sys.modules["__main__"]).values())) else None
     if is_compiled_graph(value):
         return None
     reduced = reading.reduced(value)
     return [] if isinstance(reduced, str) else reduced
 
 
-def _is_sent_anyway(value: Any) -> bool:
-    kind = type(value)
-    if kind.__name__ == "ContextVar":
-        return any(value is other for other in list(vars(sys.modules["__main__"]).values()))
-    return kind.__name__ == "PickleBuffer" or any(base.__name__ in _SENT_ANYWAY for base in kind.__mro__)
+@lru_cache(maxsize=1000)
+def _is_sent_anyway(kind: type) -> bool:
+    if issubclass(kind, (*CODE, *VIEWS, BuiltinFunctionType)):
+        return True
+    return any(base.__name__ in _SENT_ANYWAY for base in kind.__mro__)
 
 
 def _closure_of(function: FunctionType) -> list[Any]:
