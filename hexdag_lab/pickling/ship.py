@@ -36,7 +36,7 @@ from cloudpickle import cloudpickle as inner
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
 from ..core.dag.code import own_code
-from ..core.dag.code.assigned_globals import assigned_globals
+from ..core.dag.code.identity.assigned_globals import assigned_globals
 from ..core.dag.code.identity.clients.finding import (
     NO_VARIABLE,
     Unbuildable,

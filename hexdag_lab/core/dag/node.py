@@ -22,7 +22,7 @@ from ..base.errors import InvalidName, SchemaError, UnboundParameter
 from ..base.field_types import brief
 from ..base.frozen import FrozenDict
 from ..base.limits import check_params
-from .code.assigned_globals import assigned_globals
+from .code.identity.assigned_globals import assigned_globals
 from .code.identity.definition_source import source_of
 from .code.identity.function_code import Code, Param, Shape, code_of
 from .code.identity.reading import Reading

@@ -25,7 +25,7 @@ from ....base.safe_text import python_lines
 from ....base.secrets import HIDDEN, MIN_KNOWN_LENGTH
 from ....base.typed import Typed
 from ...node import NodeSpec, live_parts
-from ..assigned_globals import assigned_globals
+from ..identity.assigned_globals import assigned_globals
 from ..identity.clients.finding import recipe_of
 from ..identity.clients.recipe import ClientRecipe
 from ..identity.content_digest import scope_of
