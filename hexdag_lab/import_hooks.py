@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -19,15 +19,20 @@ def on_import(name: str, patch: Callable[[ModuleType], None]) -> None:
 
 def after_import(name: str, patch: Callable[[ModuleType], None]) -> None:
     """Call `patch` with a module after each import that executes it from now on."""
-    sys.meta_path.insert(0, _PatchOnImport(name, patch))
+    after_imports({name}, patch)
+
+
+def after_imports(names: Container[str], patch: Callable[[ModuleType], None]) -> None:
+    """Like `after_import`, for a set of modules that may grow."""
+    sys.meta_path.insert(0, _PatchOnImport(names, patch))
 
 
 class _PatchOnImport:
-    def __init__(self, name: str, patch: Callable[[ModuleType], None]) -> None:
-        self._name, self._patch = name, patch
+    def __init__(self, names: Container[str], patch: Callable[[ModuleType], None]) -> None:
+        self._names, self._patch = names, patch
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name != self._name:
+        if name not in self._names:
             return None
         later_finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
         specs = (finder.find_spec(name, path, target) for finder in later_finders if hasattr(finder, "find_spec"))

@@ -6,7 +6,7 @@ import dis
 import json
 import sys
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from importlib.util import decode_source, resolve_name
@@ -16,17 +16,22 @@ from typing import NamedTuple
 from ..core.dag.code.own_code import THIS, is_library_file
 from ..core.dag.code.packages import file_of, place_of, spec_of_module
 from ..core.dag.code.references import codes_in
+from ..core.runs.settings import Place
+from .settings.module_state import state_of
 
 NEVER_OWN = frozenset({"__main__", THIS, *sys.stdlib_module_names})
 _IMPORT = dis.opmap["IMPORT_NAME"]
 
 
 class ModuleFile(NamedTuple):
-    """A module's text, its path on the user's machine, and its folders if it is a package."""
+    """A module's text, its path on the user's machine, and its folders if it is a package.
+
+    `state` has its plain variables: see `module_state`."""
 
     text: str
     path: str
     folders: list[str] | None
+    state: str = ""
 
 
 def imports_in(code: CodeType, package: str) -> Iterator[str]:
@@ -68,6 +73,11 @@ def collect(names: Iterable[str], known: Mapping[str, ModuleFile]) -> dict[str, 
     return {name: file for name, file in sorted(found.items()) if name.partition(".")[0] not in compiled}
 
 
+def with_state(files: Mapping[str, ModuleFile], assigned: Callable[[], Collection[Place]]) -> dict[str, ModuleFile]:
+    """Add the state of those modules that are imported. `assigned` returns the places that the program assigns."""
+    return {name: file._replace(state=file.state or state_of(name, assigned)) for name, file in files.items()}
+
+
 def _read(name: str) -> ModuleFile | None:
     """The file of an own module; None for any other name. Raises `ValueError` if it has no Python text."""
     spec = spec_of_module(name)
@@ -93,7 +103,8 @@ def imported_by(text: str, package: str) -> tuple[str, ...]:
 
 def dumps(files: Mapping[str, ModuleFile]) -> bytes:
     """Files as bytes; empty if there are none."""
-    return zlib.compress(json.dumps(files).encode()) if files else b""
+    rows = {name: file if file.state else file[:-1] for name, file in files.items()}
+    return zlib.compress(json.dumps(rows).encode()) if files else b""
 
 
 def loads(data: bytes) -> dict[str, ModuleFile]:

@@ -10,10 +10,10 @@ import builtins
 import linecache
 import sys
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from functools import reduce
+from functools import cached_property, reduce
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from importlib.util import module_from_spec, resolve_name
@@ -31,6 +31,10 @@ _names: set[str] = set()  #: of all modules that were loaded from sent files
 current: ContextVar[SentModules | None] = ContextVar("hexdag_lab_sent_modules", default=None)
 """The modules of the running attempt; None if it imports the user's files themselves."""
 
+Prepare = Callable[["SentModules", ModuleType, bool], None]
+"""Gets each module that was loaded, and whether no other one is still loading."""
+_prepare: ContextVar[Prepare | None] = ContextVar("hexdag_lab_prepare_module", default=None)
+
 
 class SentModules:
     """Loads modules on demand from `data`, the bytes of their files. `scope` identifies the run."""
@@ -41,6 +45,12 @@ class SentModules:
         self.builtins = {**vars(builtins), "__import__": self._import}
         self.loaded: dict[str, ModuleType] = {}
         self._loading: dict[str, ModuleType] = {}
+        self._prepare = _prepare.get()
+
+    @cached_property
+    def texts(self) -> bytes:
+        """The files without their state, which must stay out of results: those are not encrypted."""
+        return module_files.dumps({name: file._replace(state="") for name, file in self.files.items()})
 
     @staticmethod
     def of(scope: str, data: bytes) -> SentModules:
@@ -62,6 +72,8 @@ class SentModules:
                 module = self.loaded[name] = self._load(name)
                 if package is not None:
                     setattr(package, own_name, module)
+                if self._prepare is not None:
+                    self._prepare(self, module, not self._loading)
             return module
 
     def member(self, module: str, name: str) -> Any:
@@ -69,7 +81,7 @@ class SentModules:
         return reduce(getattr, name.split("."), self.module(module))
 
     def _load(self, name: str) -> ModuleType:
-        text, path, folders = self.files[name]
+        text, path, folders, _ = self.files[name]
         spec = ModuleSpec(name, None, origin=path or None)
         spec.submodule_search_locations, spec.has_location = folders, bool(path)
         module = module_from_spec(spec)
@@ -112,13 +124,15 @@ class SentModules:
 
 
 @contextmanager
-def sent_modules(scope: str, data: bytes) -> Iterator[None]:
+def sent_modules(scope: str, data: bytes, prepare: Prepare | None = None) -> Iterator[None]:
     """While this is active, code that is loaded imports the files that came with it. `data`: those of the attempt."""
+    preparing = _prepare.set(prepare)
     token = current.set(SentModules.of(scope, data))
     try:
         yield
     finally:
         current.reset(token)
+        _prepare.reset(preparing)
 
 
 def reduced(obj: Any) -> tuple[Any, ...] | None:
@@ -128,7 +142,7 @@ def reduced(obj: Any) -> tuple[Any, ...] | None:
     with _copies_lock:
         copies = list(_copies.values())
     home = next((copy for copy in copies if copy.defines(obj)), None)
-    return None if home is None else (member_of, (home.data, obj.__module__, obj.__qualname__))
+    return None if home is None else (member_of, (home.texts, obj.__module__, obj.__qualname__))
 
 
 def member_of(data: bytes, module: str, name: str) -> Any:

@@ -67,6 +67,7 @@ from .loop_connections import separate_by_loop
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
+from .settings.by_name import ByName
 from .traits import Traits, agents_in_modules, find_traits
 
 _HEADER = b"hexdag-code-1\n"
@@ -504,6 +505,7 @@ class _Pickler(Pickler):
         self._reading = reading
         self._is_last_try = is_last_try
         self.rebuilt: list[ClientRecipe] = []  #: the strict recipes so far
+        self.by_name = ByName(own_modules)
         self._imports_agents = imports_agents  # the last resort for one that an own module makes
         self.has_clients = self.has_agents = False
         self.has_objects = False  #: without any, the copy cannot differ
@@ -516,6 +518,8 @@ class _Pickler(Pickler):
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
         if is_live(obj):
             raise PicklingError(f"cannot pickle a live {type(obj).__name__}")
+        if (named := self.by_name.reduced(obj)) is not None:
+            return named
         if (as_client := self._reduced_client(obj)) is not None:
             return as_client
         if (rebuilt := limiters.reduced(obj) or context_variables.reduced(obj)) is not None:
@@ -543,6 +547,7 @@ class _Pickler(Pickler):
             for module, name in self._reading.left_out:
                 if module == module_of(obj):
                     slots["__globals__"].pop(name, None)
+            slots["__globals__"].update(self.by_name.among(slots["__globals__"], obj.__globals__))
             self._variables += slots["__globals__"].items()
         return reduced
 
@@ -670,6 +675,7 @@ def _pickled(
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
+    files = module_files.with_state(files, pickler.by_name.assigned)
     _refuse_patched_tool(files, pickler.imported)
     has_clients = pickler.has_clients or bool(_with_clients(files))
     about_clients = b""

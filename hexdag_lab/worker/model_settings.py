@@ -1,6 +1,8 @@
 """Reads and sets the global settings of openai, the OpenAI Agents SDK and LiteLLM, without importing them.
 
 They say where prompts and traces go, so a worker that lacked them would send those to the library's default host.
+Assignments on any library are found by `surroundings.assigned`. These lists serve only where no assignment can be seen:
+the Agents SDK is configured by calls, a program may have no text, and earlier releases have stored settings this way.
 """
 
 from __future__ import annotations
@@ -15,14 +17,16 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from ..core.base.secrets import secrets_among
+from ..core.base.secrets import MIN_KNOWN_LENGTH, secrets_among
 from ..core.runs.surroundings import NOT_COPIED
 from ..import_hooks import on_import
 from ..pickling.loop_connections import separate_by_loop
+from ..pickling.settings.values import attributes_of, secrets_in
 
 #: The settings that cannot hold a key, so that code in a sandbox may have them.
 SWITCHES = ("set_default_openai_api", "set_tracing_disabled", "set_trace_processors", "drop_params", "modify_params")
 _log = logging.getLogger(__name__)
+_assigned_secrets: set[str] = set()
 _STAYS_HERE = object()  #: stands for a value that cannot be copied
 
 
@@ -158,8 +162,21 @@ def _to_pickle(value: Any) -> bytes:
         return NOT_COPIED
 
 
+def note_secrets(name: str, value: Any) -> None:
+    """Remember the keys in any library's setting, so that no error quotes them."""
+    found = secrets_in(name, [value, attributes_of(value)])
+    _assigned_secrets.update(secret for secret in found if len(secret) >= MIN_KNOWN_LENGTH)
+
+
+def forget_client(module: ModuleType) -> None:
+    """Call this when a module's settings have changed: openai's client remembers the address that it was made with."""
+    if module.__name__ == "openai":
+        vars(module)["_client"] = None
+
+
 def secrets() -> Iterator[str]:
     """Yield the keys among the settings of this process."""
+    yield from list(_assigned_secrets)
     for library in _LIBRARIES:
         for name, setting in _settings_of(library).items():
             if isinstance(key := getattr(setting.value, "api_key", None), str):
@@ -210,5 +227,4 @@ class WorkerModelSettings:
                 _log.warning("cannot copy the setting %s of %s: %s", name, library, type(error).__name__)
             else:
                 self._changes.setdefault(library, []).append(change)
-        if library == "openai":
-            vars(module)["_client"] = None  # it remembers the address that it was made with
+        forget_client(module)

@@ -5,12 +5,13 @@ They hold secrets, so they are not a record: they cannot be written to the journ
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
 
 from ..base.codec import record
 from ..base.wording import first_few
+from .settings import Place, Setting
 
 MOST_NAMES = 5  #: that one sentence lists
 NOT_COPIED = b""  #: in place of the pickle of a setting that has none
@@ -29,6 +30,7 @@ class Surroundings:
         host: The name of the machine.
         python: `sys.prefix`.
         pid: The id of the process.
+        assigned: What the program has assigned on anything imported.
     """
 
     directory: str
@@ -39,11 +41,13 @@ class Surroundings:
     host: str
     python: str
     pid: int
+    assigned: tuple[Setting, ...] = field(default=(), repr=False)
 
     def described(self) -> WorkerSurroundings:
         """Return what is needed to compare these surroundings with others."""
         variables = [_mark(name, value) for name, value in self.environment.items()]
         settings = [_mark(key, value) for values in self.settings.values() for key, value in values.items()]
+        settings += [_mark(str(one.place), one.data) for one in self.assigned]
         return WorkerSurroundings(self.directory, tuple(self.environment), (*variables, *settings))
 
     def differences(self, found: WorkerSurroundings) -> Iterator[RunNotice]:
@@ -58,6 +62,8 @@ class Surroundings:
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
                 yield _missing_settings(library, names)
+        needed = [one for one in self.assigned if one.needs_own_worker]
+        yield from lost_settings(one.place for one in needed if _mark(str(one.place), one.data) not in found.marks)
 
     def not_copied(self) -> Iterator[RunNotice]:
         """Yield a notice for the settings that even the lab's own workers lack."""
@@ -91,9 +97,18 @@ class RunNotice:
     if_seeded: str = ""
 
 
+def lost_settings(places: Iterable[Place]) -> Iterator[RunNotice]:
+    """Yield a notice for each module with settings that a worker lacks."""
+    names: dict[str, list[str]] = {}
+    for place in places:
+        names.setdefault(place.module, []).append(str(place).removeprefix(f"{place.module}."))
+    for module, lost in names.items():
+        yield _missing_settings(module, lost)
+
+
 def _missing_settings(library: str, names: list[str]) -> RunNotice:
     text = f"nodes do not see this program's settings of {library} ({first_few(names, MOST_NAMES)})"
-    return RunNotice(f"{library} {names}", f"{text}; set them inside the node")
+    return RunNotice(f"{library} {names}", f"{text}; set them in a function, and pass that as @hx.node(setup=…)")
 
 
 def _mark(name: str, value: str | bytes) -> str:

@@ -76,7 +76,7 @@ class SharedSurroundings:
         self._runs.add(run)
         wanted = here()
         shared = self._in_store(partial(self._share, run, wanted, take_over))
-        if shared is not None and shared != wanted:
+        if shared is not None and replace(shared, assigned=wanted.assigned) != wanted:
             names = sorted(wanted.environment.keys() - shared.environment.keys())
             lost = ", ".join(
                 [*names, *(f"the settings of {name}" for name in wanted.settings.keys() - shared.settings)]
@@ -120,6 +120,10 @@ class SharedSurroundings:
             if sum(sizes.values()) > limit // 2:
                 longest = max(sizes, key=sizes.__getitem__)
                 found = replace(found, environment={k: v for k, v in found.environment.items() if k != longest})
+            elif any(setting.data for setting in found.assigned):
+                largest = max(found.assigned, key=lambda setting: len(setting.data))
+                lost = replace(largest, data=b"", shown="", is_lost=True, is_plain=False)  # a worker warns of it
+                found = replace(found, assigned=tuple(lost if one is largest else one for one in found.assigned))
             elif found.settings:
                 found = replace(found, settings={})
             else:

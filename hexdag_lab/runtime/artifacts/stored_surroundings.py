@@ -13,6 +13,7 @@ import time
 import zlib
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from ...core.base.errors import StoreUnavailable
@@ -49,9 +50,12 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
     if data is None:
         return None, value.rev
     try:
-        return Holder(*pickle.loads(zlib.decompress(data))), value.rev  # only the lab's key can have written it
+        holder = Holder(*pickle.loads(zlib.decompress(data)))  # only the lab's key can have written it
     except (ValueError, TypeError):
         return None, value.rev
+    if not hasattr(holder.surroundings, "assigned"):  # stored by release 0.7 or earlier
+        holder = holder._replace(surroundings=replace(holder.surroundings, assigned=()))
+    return holder, value.rev
 
 
 def pack_notices(process: str, notices: Iterable[RunNotice]) -> bytes:

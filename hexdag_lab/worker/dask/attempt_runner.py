@@ -21,6 +21,7 @@ from ..execute import NOTHING, AttemptOutcome, Services
 from ..process.slots import POLL_INTERVAL, SlotClaim, function_of
 from ..process.withdrawal import Withdrawal
 from ..steps.tool import only_runs_nodes
+from ..surroundings.applied import prepare_sent
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals
@@ -54,6 +55,7 @@ class AttemptRunner:
         self._imports_files = False  # whether one of them does
         self._asked_at = 0.0
         self._lock = threading.Lock()
+        self._applying = threading.Lock()  # a second one, because settings may import a library for seconds
 
     @contextmanager
     def seated(
@@ -198,13 +200,16 @@ class AttemptRunner:
             self._running.add(world.seat)
             self._imports_files = bool(files) or (joins and self._imports_files)
         try:
+            if wanted is not None:
+                with self._applying:
+                    _process().assigned.apply(files, say)
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
                 say(here(of_main_thread=False).described())
             for notice in wanted.not_copied() if wanted else ():
                 say(notice)
             has_files = wanted is not None or self._topic in labs_here
-            with nullcontext() if has_files else sent_modules(scope, files):
+            with nullcontext() if has_files else sent_modules(scope, files, partial(prepare_sent, None)):
                 return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)
         finally:
             self._leave(world.seat)

@@ -43,7 +43,7 @@ from ..results.original import Original
 from ..scores.comparison import Values, compared
 from ..scores.measure import measured, with_reported
 from ..scores.row_gains import allow_for_failures, with_gains
-from ..surroundings import settings
+from ..surroundings import assigned, settings
 from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
 from .denials import LoggedRequest, Restrictions, requests_in, written
@@ -262,7 +262,9 @@ class _ConfinedAttempt:
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
         for_child = for_child._replace(first_fold=self._first_fold_rule())
         library_settings = around.settings if around else settings.read(of_main_thread=False)
+        assignments = around.assigned if around else ()
         if self._sandbox is not None:
+            assignments = assigned.for_sandbox(assignments)
             library_settings = settings.without_keys(library_settings)
         return Job(
             task=task._replace(inputs=inputs, confined=for_child, calls=None, steps=self._recorded_actions()),
@@ -277,6 +279,7 @@ class _ConfinedAttempt:
             shared=tuple(given for given, _ in self._shared),
             has_broker=self._broker is not None,
             stand_ins=self._stand_ins(),
+            assigned=assignments,
         )
 
     def _recorded_actions(self) -> EarlierSteps | None:

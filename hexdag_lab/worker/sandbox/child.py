@@ -48,6 +48,7 @@ from ..results.original import Handle
 from ..scores.fingerprint import fingerprint_of
 from ..scores.measure import numbers_of
 from ..steps.tool import only_runs_nodes
+from ..surroundings.applied import AppliedSettings
 from ..surroundings.settings import WorkerSettings
 from ..unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp
@@ -140,6 +141,9 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver
     libraries.reseed()
     compile_without_files()
     WorkerSettings().apply(job.settings)
+    assigned = AppliedSettings()
+    assigned.leave_for(job.assigned, "")
+    assigned.apply(b"", lambda _: None)
     return observer
 
 

@@ -22,7 +22,8 @@ import psutil
 from ...core.dag.code.own_code import package_of
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...pickling.ship import is_own
-from . import settings
+from . import assigned, settings
+from .applied import AppliedSettings
 
 FILE_PREFIX = "surroundings-"
 #: prefixes of variables that IPython, pytest and libraries set for themselves
@@ -33,19 +34,27 @@ _NOT_THE_USERS = (
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
 
-def here(*, of_main_thread: bool = True) -> Surroundings:
-    """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`."""
+def here(*, of_main_thread: bool = True, has_program: bool = True) -> Surroundings:
+    """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`.
+
+    Without `has_program`, its code is not searched for assignments."""
     environment, at_start = dict(os.environ), _environment_at_start()
     names = {name for name in environment.keys() | at_start.keys() if not name.startswith(_NOT_THE_USERS)}
+    assignments = assigned.read() if has_program else ()
+    listed = settings.read(of_main_thread=of_main_thread)
+    for setting in assignments:
+        if setting.by_program or setting.importers:
+            listed.get(setting.place.module, {}).pop(setting.place.name, None)
     return Surroundings(
         directory=_directory(),
         environment=environment,
         changed=tuple(sorted(name for name in names if environment.get(name) != at_start.get(name))),
         path=tuple(entry for entry in sys.path if isinstance(entry, str)),  # type: ignore[redundant-expr]
-        settings=settings.read(of_main_thread=of_main_thread),
+        settings=listed,
         host=socket.gethostname(),
         python=sys.prefix,
         pid=os.getpid(),
+        assigned=assignments,
     )
 
 
@@ -86,7 +95,8 @@ class WorkerProcess:
     """A process with one slot, so that each attempt can have its own surroundings. Those that share it are alike."""
 
     def __init__(self) -> None:
-        self._initial = here()
+        self._initial = here(has_program=False)
+        self.assigned = AppliedSettings()
         self._current: Surroundings | None = None
         self._variables: dict[object, object] = {}
         self._path: list[str] = []
@@ -99,6 +109,7 @@ class WorkerProcess:
         `scope` identifies the run. Returns a notice if the working directory is gone."""
         wanted = wanted or self._initial
         other, self._current = wanted is not self._current, wanted
+        self.assigned.leave_for(wanted.assigned, scope)
         if other:
             end_joblib_pool()
         if other or _raw_environment() != self._variables:

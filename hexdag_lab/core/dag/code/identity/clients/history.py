@@ -182,6 +182,20 @@ class StatementHistory:
                 yield from _statements_before(cell, _ALL_LINES, True)[0]
 
 
+def texts_of(names: dict[str, Any]) -> list[str]:
+    """Return the cells that have run with some globals, each once, or else the text of their script or module."""
+    cells = names.get("_ih")
+    if not isinstance(cells, list):
+        return [_file_text(names)]
+    latest_first = dict.fromkeys(reversed(cells if any(cells) else _compiled_cells(names)))
+    return list(reversed(latest_first))
+
+
+def top_level_of(text: str, *, is_main: bool) -> list[ast.stmt]:
+    """Return the statements of a text, also those in a magic such as `%%time`."""
+    return [statement.tree for statement in _statements_before(text, _ALL_LINES, is_main)[0]]
+
+
 def _running_line(names: dict[str, Any]) -> int:
     """Return the top-level line that some thread is running with these globals; `_ALL_LINES` if none is."""
     line = _ALL_LINES

@@ -1,0 +1,182 @@
+"""`Effects`: what the text of a cell, a module or a function may assign and call. It looks at no value."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import re
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
+from types import CodeType
+from typing import NamedTuple
+
+from ...core.dag.code.identity.clients.history import top_level_of
+from ...core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
+from ...core.runs.settings import Place, Step
+
+CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
+_MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
+
+
+class Chain(NamedTuple):
+    """A variable and a path from it. `in_place`: the container at its end is changed."""
+
+    root: str
+    path: tuple[Step, ...] = ()
+    in_place: bool = False
+
+
+def _chain(node: ast.AST) -> Chain | None:
+    step: Step | None
+    match node:
+        case ast.Name(name):
+            return Chain(name)
+        case ast.Attribute(owner, attribute):
+            step = attribute
+        case ast.Subscript(owner, ast.Constant(str() | int() as key)):
+            step = (key,)
+        case ast.Subscript(owner):
+            step = None
+        case ast.Call(owner, [], []):
+            step = CALLED
+        case _:
+            return None
+    chain = _chain(owner)
+    if chain is None or chain.in_place:
+        return chain
+    if step is None:  # a computed key may be any
+        return chain._replace(in_place=True)
+    return chain._replace(path=(*chain.path, step))
+
+
+class Effects:
+    """The effects of some statements, or of the body of a function.
+
+    Attributes:
+        computed: The owners in `setattr(owner, name, …)` with a computed name, each with its whole statement.
+        imports: The places of imported names. A relative module begins with its dots.
+        aliases: What `name = a.b` has bound.
+        local: The variables of the function.
+        setups: The functions that are passed as `setup=`.
+        functions: The effects of the functions that are defined here.
+    """
+
+    def __init__(self, statements: Iterable[ast.stmt], arguments: ast.arguments | None = None) -> None:
+        self.changes: list[Chain] = []
+        self.calls: list[Chain] = []
+        self.setups: list[Chain] = []
+        self.computed: list[tuple[Chain, ast.stmt]] = []
+        self.imports: dict[str, Place] = {}
+        self.aliases: dict[str, Chain] = {}
+        self.functions: list[Effects] = []
+        self._bound: set[str] = set()
+        self._global: set[str] = set()
+        self._counted: set[str] = set()
+        for statement in statements:
+            for node in run_at_once(statement):
+                self._note_name(node)
+                self._note_change(node, statement)
+        self.changes += [Chain(name) for name in sorted((self._global & self._bound) - self._counted)]
+        self.local = (self._bound | _parameters(arguments)) - self._global if arguments else set[str]()
+
+    def _note_name(self, node: ast.AST) -> None:
+        match node:
+            case ast.Name(name, ast.Store()):
+                self._bound.add(name)
+            case ast.Global(names):
+                self._global.update(names)
+            case ast.Import(aliases):
+                for alias in aliases:
+                    module = alias.name if alias.asname else alias.name.partition(".")[0]
+                    self.imports[alias.asname or module] = Place(module)
+            case ast.ImportFrom(source, aliases, level):
+                for alias in aliases:
+                    self.imports[alias.asname or alias.name] = Place("." * level + (source or ""), (alias.name,))
+            case ast.Assign([ast.Name(name)], value) if (chain := _chain(value)) and not chain.in_place:
+                self.aliases[name] = chain
+            case ast.keyword("setup", value) if chain := _chain(value):
+                self.setups.append(chain)
+            case ast.FunctionDef() | ast.AsyncFunctionDef():
+                self.functions.append(Effects(node.body, node.args))
+
+    def _note_change(self, node: ast.AST, statement: ast.stmt) -> None:
+        match node:
+            case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) if chain := _chain(node):
+                self.changes.append(chain)
+            case ast.Subscript(owner, ctx=ast.Del()) if chain := _chain(owner):
+                self.changes.append(chain._replace(in_place=True))
+            case ast.AugAssign(ast.Name(name)):
+                self._counted.add(name)
+                self.changes.append(Chain(name, in_place=True))
+            case ast.Call(ast.Name("setattr"), [owner, attribute, _]) if chain := _chain(owner):
+                if isinstance(attribute, ast.Constant):
+                    self.changes.append(chain._replace(path=(*chain.path, str(attribute.value))))
+                else:
+                    self.computed.append((chain, statement))
+            case ast.Call(called) if chain := _chain(called):
+                self.calls.append(chain)
+                if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
+                    path = chain.path if chain.in_place else chain.path[:-1]
+                    self.changes.append(Chain(chain.root, path, in_place=True))
+
+
+def _parameters(arguments: ast.arguments) -> set[str]:
+    return {node.arg for node in ast.walk(arguments) if isinstance(node, ast.arg)}
+
+
+@lru_cache(maxsize=8192)
+def of_text(text: str, is_main: bool) -> Effects:
+    """Return the effects of a cell, a script or a module."""
+    return Effects(top_level_of(text, is_main=is_main))
+
+
+@lru_cache(maxsize=4096)
+def of_function(code: CodeType) -> Effects:
+    """Return the effects of a function; none if it has no text."""
+    try:
+        text = inspect.getsource(code)
+    except Exception:  # the file may have been edited in any way
+        text = ""
+    if text[:1].isspace():
+        text = f"if True:\n{text}"  # `dedent` fails for a string with lines at the margin
+    return next(iter(Effects(body_of(text)).functions), Effects(()))
+
+
+@lru_cache(maxsize=1000)
+def lazy_names(text: str) -> frozenset[str]:
+    """Return the variables and attributes that a module fills on first use, as in `if not _ready: _connect()`.
+
+    A worker has to do that itself: with the flag alone, it would never connect."""
+    functions = [node for tree in body_of(text) for node in ast.walk(tree) if isinstance(node, Function)]
+    filled = {function: set(_filled_by(function)) for function in functions}
+    by_name = {function.name: names for function, names in filled.items()}
+    lazy = set[str]()
+    for function in functions:
+        nodes = list(ast.walk(function))
+        tested = {_last_name(part) for node in nodes if isinstance(node, ast.If) for part in ast.walk(node.test)}
+        called = [by_name.get(_last_name(node.func), set()) for node in nodes if isinstance(node, ast.Call)]
+        for names in (filled[function], *called):
+            if names & tested:
+                lazy |= names
+    return frozenset(lazy)
+
+
+def _filled_by(function: Function) -> Iterator[str]:
+    """Yield the globals, attributes and keys that a function assigns without using its arguments."""
+    if function.name in ("__init__", "__post_init__"):
+        return
+    given = _parameters(function.args) - {"self", "cls"}
+    nodes = list(ast.walk(function))
+    declared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
+    for node in nodes:
+        if isinstance(node, ast.Assign) and given.isdisjoint(name.id for name in name_nodes(node.value)):
+            targets = [one for target in node.targets for one in getattr(target, "elts", [target])]
+            shared = [one for one in targets if not isinstance(one, ast.Name) or one.id in declared]
+            yield from filter(None, map(_last_name, shared))
+
+
+def _last_name(node: ast.AST) -> str:
+    match node:
+        case ast.Name(name) | ast.Attribute(attr=name) | ast.Subscript(slice=ast.Constant(str(name))):
+            return name
+    return ""

@@ -1,0 +1,119 @@
+"""Reads the settings that this program has assigned on libraries and on its own modules."""
+
+from __future__ import annotations
+
+import io
+import pickle
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from typing import Any
+
+from ...core.base.secrets import is_secret_name
+from ...core.dag.code.identity.full_digest import FullDigest
+from ...core.dag.code.identity.reading import Reading
+from ...core.dag.code.own_code import THIS
+from ...core.runs.settings import Place, Setting, without_secret
+from ...pickling.pickler import Pickler
+from ...pickling.settings.assignments import Assignment, Assignments, is_cached_result, value_at
+from ...pickling.settings.effects import CALLED
+from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in
+from ...pickling.ship import own_modules, pack_value
+from .. import model_settings
+
+MAX_BYTES = 200_000  #: of one setting; a larger value is data, or a local model
+#: A worker itself runs on these, or `settings` and `process` copy their state.
+_OF_THE_PROCESS = re.compile(
+    rf"({THIS}|__main__|IPython|ipykernel|asyncio|builtins|dask|distributed|logging|matplotlib|os|pylab|sys|warnings"
+    r"|pandas\.options)\b"
+)
+_OF_A_SERVER = re.compile(r"(?i)url|uri|base|host|endpoint|server|proxy|addr|dsn|key|token|secret|pass|auth|pin\b")
+_WORD = re.compile(r"[A-Za-z_-]{0,20}")
+_MODEL = re.compile(r"[\w./-]{1,80}")
+
+
+def read() -> tuple[Setting, ...]:
+    """Return the settings of this process. An object comes before what was assigned on it."""
+    own = own_modules()
+    settings = []
+    for place, how in Assignments(own).places.items():
+        if not _OF_THE_PROCESS.match(str(place)) and (setting := _setting(place, how, place.module in own)):
+            settings.append(setting)
+    return tuple(sorted(settings, key=lambda setting: len(setting.place.path)))
+
+
+def _setting(place: Place, how: Assignment, is_own: bool) -> Setting | None:
+    importers = tuple(sorted(how.importers))
+    blank = Setting(place, is_own=is_own, in_place=how.in_place, importers=importers, by_program=how.by_program)
+    lost = replace(blank, is_lost=how.has_run and not how.by_setup)
+    if CALLED in place.path:
+        return lost if is_cached_result(place) else None
+    if how.is_call:
+        return None if place.package in ("agents", *sys.stdlib_module_names) else lost  # see `model_settings`
+    value = value_at(place) if how.has_run else MISSING
+    if value is MISSING:
+        return None if is_own else blank
+    if how.in_place and not isinstance(value, CONTAINERS):
+        return None
+    model_settings.note_secrets(place.name, value)
+    if is_plain(value) and len(data := pickle.dumps(value)) <= MAX_BYTES:
+        secrets = list(secrets_in(place.name, value))
+        return replace(blank, data=data, shown=_shown(value, secrets), is_plain=True, is_secret=bool(secrets))
+    if place.package in sys.stdlib_module_names:  # a patch of `time.sleep` would also be one for Dask
+        return lost
+    try:
+        with _left_intact(value):
+            _check_size(value)
+            digest = FullDigest((value,), Reading()).digest().hex()[:12]
+            return replace(blank, data=pack_value((value,), str(place)), shown=f"<{type(value).__name__} {digest}>")
+    except Exception:  # pickles run users' code
+        return lost
+
+
+def _shown(value: Any, secrets: list[str]) -> str:
+    text = repr(sorted(value, key=repr) if type(value) in (set, frozenset) else value)
+    for secret in secrets:
+        text = text.replace(repr(secret)[1:-1], without_secret(secret))
+    return text
+
+
+@contextmanager
+def _left_intact(value: Any) -> Iterator[None]:
+    """Put back the attributes that a `__getstate__` deletes from the live object, as that of LlamaIndex does."""
+    spaces = [attributes_of(value), getattr(value, "__pydantic_private__", None)]
+    copies = [(space, dict(space)) for space in spaces if type(space) is dict]
+    try:
+        yield
+    finally:
+        for space, copy in copies:
+            space.update({name: copy[name] for name in copy.keys() - space.keys()})
+
+
+class _SmallFile(io.BytesIO):
+    def write(self, data: Any) -> int:
+        if self.tell() + memoryview(data).nbytes > MAX_BYTES:
+            raise OverflowError
+        return super().write(data)
+
+
+def _check_size(value: Any) -> None:
+    """Raise `OverflowError` for a large value, before all of it is pickled."""
+    with suppress(TypeError, pickle.PicklingError):  # a client may still travel as the statement that makes it
+        Pickler(_SmallFile(), protocol=5).dump(value)
+
+
+def for_sandbox(settings: Iterable[Setting]) -> tuple[Setting, ...]:
+    """Return the settings that can be neither a key nor a server: switches, numbers, words and names of models."""
+    return tuple(setting for setting in settings if setting.is_plain and _is_harmless(setting))
+
+
+def _is_harmless(setting: Setting) -> bool:
+    value, name = pickle.loads(setting.data), setting.place.name
+    if type(value) in (bool, int, float, type(None)):
+        return not is_secret_name(name)
+    if type(value) is not str or setting.is_secret or _OF_A_SERVER.search(str(setting.place._replace(module=""))):
+        return False
+    pattern = _MODEL if "model" in name.lower() else _WORD
+    return pattern.fullmatch(value) is not None

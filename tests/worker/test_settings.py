@@ -1,0 +1,218 @@
+"""What a program has set on a library or on its own module reaches the worker, and no other run."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.process
+
+KEY = "Zq81mVx04TgLp7Rw2"
+LIBRARY = """
+import types
+api_base, api_key, retries, mode, region, tier, session = "default", None, 0, "a", "us", "free", None
+hooks, OPTIONS, flags, _inner = [], {"depth": 1}, types.SimpleNamespace(fast=False), {}
+
+class Model:
+    timeout = 1
+    def __init__(self, name):
+        self.name = name
+
+class _Settings:
+    def __init__(self):
+        self._llm = None
+    @property
+    def llm(self):
+        self._llm = self._llm or Model("default")
+        return self._llm
+    @llm.setter
+    def llm(self, model):
+        self._llm = model
+
+Settings = _Settings()
+
+def configure(**options):
+    _inner.update(options)
+
+def send():
+    return "sent"
+
+def seen():
+    return dict(
+        base=api_base, retries=retries, mode=mode, region=region, tier=tier, hooks=hooks, depth=OPTIONS["depth"],
+        fast=flags.fast, timeout=Model.timeout, llm=Settings.llm.name, send=send(),
+    )
+"""
+SHOP = """
+import dataclasses, enum, os, sqlite3
+import vendor
+
+vendor.region = "of the shop"
+connection = sqlite3.connect(":memory:", check_same_thread=False)
+PID, LIMIT, TOKEN = os.getpid(), int("5"), None
+_ready, _cursor = False, None
+
+class Mode(enum.Enum):
+    LIVE, TEST = 1, 2
+
+@dataclasses.dataclass
+class Settings:
+    dry_run: bool = False
+    mode: Mode = Mode.LIVE
+
+settings = Settings()
+
+def configure(token, **options):
+    global TOKEN
+    TOKEN = token
+    vars(settings).update(options)
+
+def _connect():
+    global _ready, _cursor
+    _ready, _cursor = True, connection.cursor()
+
+def seen():
+    if not _ready:
+        _connect()
+    _cursor.execute("select 1")
+    return [settings.dry_run, settings.mode is Mode.TEST, LIMIT, PID == os.getpid(), TOKEN is not None]
+"""
+START = """
+import json, os, sys, threading, warnings
+import hexdag_lab as hx
+import vendor
+from vendor import OPTIONS, Settings, flags
+
+lab = hx.Lab(**json.loads(sys.argv[1]))
+found = {}
+
+def run(function, **options):
+    return lab.start(hx.Dag.of(hx.node(function, **options))).wait(90)[function.__name__]
+
+def look():
+    return vendor.seen()
+"""
+END = """
+lab.close()
+print(json.dumps(found))
+"""
+PROGRAM = """
+def in_node():
+    Settings.llm = vendor.Model("of the node")
+    OPTIONS["depth"] = 7
+    flags.fast = True
+    return vendor.seen()
+
+found["before"] = run(look)
+found["in node"] = run(in_node)
+found["after"] = run(look)
+# %%
+import shop, tiers
+vendor.api_base, vendor.region = "mine", "eu"
+vendor.api_key = sys.argv[2]
+Settings.llm = vendor.Model("mine")
+vendor.hooks.append("log")
+OPTIONS["depth"] = 2
+vendor.Model.timeout = 9
+vendor.send = lambda: "pretended"
+alias = vendor.flags
+alias.fast = True
+for name, value in {"retries": 3}.items():
+    setattr(vendor, name, value)
+
+def prepare():
+    import vendor as library
+    library.mode = "b"
+
+prepare()
+shop.configure(sys.argv[2], dry_run=True, mode=shop.Mode.TEST)
+shop.LIMIT = 6
+shop.seen()
+
+def both():
+    return [shop.seen(), vendor.seen()]
+
+found["here"] = json.loads(json.dumps(both()))
+found["there"] = run(both)
+# %%
+vendor.session = threading.Lock()
+vendor.configure(lm="mine")
+vendor.api_base = "other"
+found["later"] = run(look)
+
+def fail():
+    raise ValueError(f"we do not know {vendor.api_key}")
+
+try:
+    run(fail)
+except hx.RunFailed as error:
+    found["error"] = str(error)
+"""
+AS_CELLS = """
+from IPython.core.interactiveshell import InteractiveShell
+shell = InteractiveShell.instance()
+for cell in open("program.py").read().split("# %%"):
+    shell.run_cell(cell, store_history=True).raise_error()
+"""
+
+
+def run_program(folder, text, *, as_cells=False, **options):
+    """Return what a program has put into `found`, and its warnings."""
+    packages = folder / "site-packages"
+    packages.mkdir(exist_ok=True)
+    (packages / "vendor.py").write_text(LIBRARY)
+    (folder / "shop.py").write_text(SHOP)
+    (folder / "tiers.py").write_text("import vendor\nvendor.tier = 'paid'\n")
+    (folder / "program.py").write_text(START + text + END)
+    program = ["-c", AS_CELLS] if as_cells else ["program.py"]
+    path = os.pathsep.join(filter(None, [str(packages), os.environ.get("PYTHONPATH")]))
+    environment = os.environ | {"PYTHONPATH": path, "IPYTHONDIR": str(folder / "ipython")}
+    command = [sys.executable, *program, json.dumps(options), KEY]
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert not [file for file in folder.rglob("*") if file.is_file() and KEY.encode() in file.read_bytes()]
+    return json.loads(done.stdout.splitlines()[-1]), done.stderr
+
+
+@pytest.mark.parametrize("as_cells", [pytest.param(False, marks=pytest.mark.slow), True])
+def test_a_worker_has_the_settings_of_its_run_and_of_no_other(tmp_path, as_cells):
+    found, warnings = run_program(tmp_path, PROGRAM, as_cells=as_cells, workers=1)
+    assert found["in node"] == found["before"] | {"llm": "of the node", "depth": 7, "fast": True}
+    assert found["after"] == found["before"]
+    assert found["there"] == found["here"]
+    assert found["later"] == found["here"][1] | {"base": "other"}
+    assert "we do not know <hidden>" in found["error"]
+    assert "settings of vendor (session)" in warnings
+    assert "settings of vendor (configure)" in warnings
+    assert warnings.count("setup=") == 2
+
+
+@pytest.mark.slow
+def test_the_inline_pool_uses_the_programs_own_libraries_without_a_warning(tmp_path):
+    found, warnings = run_program(tmp_path, PROGRAM, pool="inline")
+    assert found["in node"]["llm"] == "of the node"
+    assert found["there"] == found["here"]
+    assert "do not see" not in warnings
+
+
+@pytest.mark.slow
+def test_a_shared_worker_gets_the_plain_state_of_modules_and_the_rest_is_named(tmp_path):
+    found, warnings = run_program(tmp_path, PROGRAM, workers=1, threads=2)
+    assert found["there"][0] == [True, True, 6, True, False]
+    assert "settings of shop (TOKEN)" in warnings
+    assert "api_base" in warnings
+
+
+@pytest.mark.slow
+def test_a_sandbox_gets_switches_but_no_key_or_server(tmp_path):
+    program = """
+from hexdag_lab.worker.surroundings import assigned
+vendor.api_base, vendor.api_key, vendor.region = "gateway", sys.argv[2], "eu.example"
+vendor.session = sys.argv[2]
+vendor.mode, vendor.retries, flags.fast = "test", 3, True
+Settings.llm = vendor.Model("mine")
+found = sorted(setting.place.name for setting in assigned.for_sandbox(assigned.read()))
+"""
+    assert run_program(tmp_path, program, pool="inline")[0] == ["fast", "mode", "retries"]
