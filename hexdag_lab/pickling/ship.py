@@ -686,13 +686,17 @@ def _pickled(
     facts = b""
     if pickler.has_objects:
         rebuilt = {id(recipe.client) for recipe in pickler.rebuilt}
-        rows = facts_of(value, setup, partial(_is_copied, modules, reading.left_out), rebuilt)
+        rows = facts_of(value, setup, partial(_is_copied, modules, reading.left_out, pickler.by_name.ids), rebuilt)
         facts = _appendix(json.dumps(rows).encode() if rows else b"", _FACTS)
     return buffer.getvalue() + facts + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
-def _is_copied(modules: Collection[str], left_out: Collection[tuple[str, str]], part: Part) -> bool:
+def _is_copied(
+    modules: Collection[str], left_out: Collection[tuple[str, str]], named: Collection[int], part: Part
+) -> bool:
     """Whether a worker gets a part from the pickle, and not from an import or from `setup=`."""
+    if id(part.value) in named:
+        return False
     if part.holder is None and any(name == part.name for _, name in left_out):
         return False
     if issubclass(type(part.value), FunctionType | type) and is_own_code(part.value):

@@ -33,6 +33,17 @@ class _Settings:
 
 Settings = _Settings()
 
+class _Headers(dict):
+    pass
+
+class _Registry:
+    names = ()
+    def register(self, name):
+        self.names += (name,)
+
+headers = _Headers()
+registry = _Registry()
+
 def configure(**options):
     _inner.update(options)
 
@@ -42,7 +53,7 @@ def send():
 def seen():
     return dict(
         base=api_base, retries=retries, mode=mode, region=region, tier=tier, hooks=hooks, depth=OPTIONS["depth"],
-        fast=flags.fast, timeout=Model.timeout, llm=Settings.llm.name, send=send(),
+        fast=flags.fast, timeout=Model.timeout, llm=Settings.llm.name, send=send(), headers=dict(headers),
     )
 """
 SHOP = """
@@ -113,6 +124,7 @@ import shop, tiers
 vendor.api_base, vendor.region = "mine", "eu"
 vendor.api_key = sys.argv[2]
 Settings.llm = vendor.Model("mine")
+vendor.headers.update(team="a")
 vendor.hooks.append("log")
 OPTIONS["depth"] = 2
 vendor.Model.timeout = 9
@@ -216,3 +228,40 @@ Settings.llm = vendor.Model("mine")
 found = sorted(setting.place.name for setting in assigned.for_sandbox(assigned.read()))
 """
     assert run_program(tmp_path, program, pool="inline")[0] == ["fast", "mode", "retries"]
+
+
+@pytest.mark.slow
+def test_what_setup_assigns_needs_no_warning_and_stays_with_its_run(tmp_path):
+    program = """
+def prepare():
+    vendor.session = threading.Lock()
+    vendor.configure(lm="mine")
+
+def has_session():
+    return vendor.session is not None
+
+prepare()
+first = lab.start(hx.Dag.of(hx.node(has_session, setup=prepare)))
+found = [first.wait(90)["has_session"], run(has_session)]
+first.rerun("has_session")
+found.append(first.wait(90)["has_session"])
+"""
+    found, warnings = run_program(tmp_path, program, workers=1)
+    assert found == [True, False, True]
+    assert "do not see" not in warnings
+
+
+@pytest.mark.slow
+def test_a_node_still_reads_what_calls_have_put_into_a_librarys_object(tmp_path):
+    program = """
+from vendor import registry
+registry.register("mine")
+
+def names():
+    return registry.names
+
+found = run(names)
+"""
+    found, warnings = run_program(tmp_path, program, workers=1)
+    assert found == ["mine"]
+    assert "settings of vendor (registry.register)" in warnings

@@ -30,7 +30,7 @@ from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read
 #: Functions whose effect stays inside their library. Those for plots, seeds and logs are not worth a warning.
 _CONFIGURES = re.compile(r"configure|set_(global_\w+|\w*(key|url|uri|base|host|endpoint|provider|client))")
 #: The same for the methods of a library's global object.
-_CHANGES_OBJECT = re.compile(r"(configure|disable|enable|register|set|update)(_\w+)?")
+_CHANGES_OBJECT = re.compile(r"(add|append|configure|disable|enable|init|load|merge|register|set|update|use)(_\w+)?")
 _ASSIGNS = re.compile(r"^[ \t]*(\w+)[.\[][^\n=(]*(?:=|\b(?:add|append|configure|extend|update|set_\w+)\()", re.M)
 _RUNS_ON_IMPORT = re.compile(r"^(?:[\w.]+\(|for )", re.M)
 

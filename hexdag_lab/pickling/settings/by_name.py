@@ -7,6 +7,8 @@ from functools import cached_property
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+import cloudpickle
+
 from ...core.runs.settings import Place
 from .assignments import Assignments, Origins, value_at
 from .library_globals import home_of, imported, is_library, is_rebound
@@ -23,12 +25,21 @@ class _Reference:
         return imported, tuple(self._place)
 
 
+def _can_be_copied(value: Any) -> bool:
+    try:
+        cloudpickle.dumps(value)
+    except Exception:  # pickles run users' code
+        return False
+    return True
+
+
 class ByName:
     """`own_modules` is called only if the pickle has such an object."""
 
     def __init__(self, own_modules: Callable[[], Mapping[str, ModuleType]]) -> None:
         self._own_modules = own_modules
         self._origins = Origins({})
+        self.ids: set[int] = set()  #: of the objects that were named so far
 
     @cached_property
     def _assignments(self) -> Assignments:
@@ -43,6 +54,7 @@ class ByName:
         place = home_of(value)
         if place is None or issubclass(type(value), _NO_STATE) or self._is_users(value):
             return None
+        self.ids.add(id(value))
         return imported, tuple(place)
 
     def among(self, variables: Mapping[str, Any], names: dict[str, Any]) -> dict[str, Any]:
@@ -59,12 +71,21 @@ class ByName:
             # A copy of data that is only read is as good, and has the program's changes on any worker.
             if type(value) not in CONTAINERS or self._is_written(place):
                 references[name] = _Reference(place)
+                self.ids.add(id(value))
         return references
 
     def _is_users(self, value: Any) -> bool:
-        """Whether the program has put this object there, as in `litellm.cache = Cache()`."""
-        places = self._assignments.places.items()
-        return any(how.has_run and not how.in_place and value_at(place) is value for place, how in places)
+        """Whether the program has put this object there, as in `litellm.cache = Cache()`, or filled it by calls.
+
+        Only a copy has the effect of those calls. The run warns that the library's own object lacks it."""
+        is_filled = is_written = False
+        for place, how in self._assignments.places.items():
+            if how.has_run and not how.in_place and value_at(place) is value:
+                return True
+            if value_at(place._replace(path=place.path[:-1])) is value:
+                is_filled |= how.is_call and how.has_run
+                is_written |= how.by_function or how.by_setup
+        return is_filled and not is_written and _can_be_copied(value)
 
     def _is_written(self, container: Place) -> bool:
         places = self._assignments.places.items()

@@ -113,6 +113,8 @@ class Effects:
                     self.changes.append(chain._replace(path=(*chain.path, str(attribute.value))))
                 else:
                     self.computed.append((chain, statement))
+            case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():  # as in `@registry.register`
+                self.calls += [chain for chain in map(_chain, node.decorator_list) if chain and chain.path]
             case ast.Call(called) if chain := _chain(called):
                 self.calls.append(chain)
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):

@@ -6,7 +6,6 @@ import pickle
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from copy import copy
 from functools import lru_cache
 from hashlib import sha256
 from importlib import import_module
@@ -177,7 +176,7 @@ def _snapshot(module: ModuleType, setting: Setting) -> Callable[[], None]:
     value = read(owner, [step])
     if isinstance(owner, type) and step not in vars(owner):  # it is inherited
         value = MISSING
-    content = copy(value) if type(value) in CONTAINERS else None
+    content = next((kind(value) for kind in CONTAINERS if isinstance(value, kind)), None)
 
     def restore() -> None:
         with suppress(Exception):  # a place that cannot be assigned has not changed

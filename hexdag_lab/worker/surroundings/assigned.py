@@ -55,8 +55,10 @@ def _setting(place: Place, how: Assignment, is_own: bool) -> Setting | None:
     value = value_at(place) if how.has_run else MISSING
     if value is MISSING:
         return None if is_own else blank
-    if how.in_place and not isinstance(value, CONTAINERS):
-        return None
+    if how.in_place:
+        if not isinstance(value, CONTAINERS):
+            return None
+        value = next(kind(value) for kind in CONTAINERS if isinstance(value, kind))  # or it might travel by name
     model_settings.note_secrets(place.name, value)
     if is_plain(value) and len(data := pickle.dumps(value)) <= MAX_BYTES:
         secrets = list(secrets_in(place.name, value))
