@@ -44,7 +44,7 @@ class _Registry:
 headers = _Headers()
 registry = _Registry()
 
-def configure(**options):
+def configure(*given, **options):
     _inner.update(options)
 
 def send():
@@ -53,6 +53,7 @@ def send():
 def seen():
     return dict(
         base=api_base, retries=retries, mode=mode, region=region, tier=tier, hooks=hooks, depth=OPTIONS["depth"],
+        lm=_inner.get("lm"),
         fast=flags.fast, timeout=Model.timeout, llm=Settings.llm.name, send=send(), headers=dict(headers),
     )
 """
@@ -125,6 +126,7 @@ vendor.api_base, vendor.region = "mine", "eu"
 vendor.api_key = sys.argv[2]
 Settings.llm = vendor.Model("mine")
 vendor.headers.update(team="a")
+vendor.configure(lm="mine")
 vendor.hooks.append("log")
 OPTIONS["depth"] = 2
 vendor.Model.timeout = 9
@@ -150,7 +152,7 @@ found["here"] = json.loads(json.dumps(both()))
 found["there"] = run(both)
 # %%
 vendor.session = threading.Lock()
-vendor.configure(lm="mine")
+vendor.configure("by position")
 vendor.api_base = "other"
 found["later"] = run(look)
 

@@ -7,6 +7,7 @@ and one that has not run, or whose cell was deleted, does no harm.
 from __future__ import annotations
 
 import ast
+import inspect
 import re
 import sys
 import threading
@@ -143,7 +144,11 @@ class Assignments:
         place = self._place_of(call, scope)
         if place is not None and place.module not in self._own:
             if place.path and _configures(place):
-                self._note(place, runner).is_call = True
+                entries = _entries_for(value_at(place), call.keywords)
+                for entry in entries:
+                    self._note(entry, runner).in_place = False
+                if not entries:
+                    self._note(place, runner).is_call = True
             return
         owner = None
         if place is not None:
@@ -229,6 +234,20 @@ def _peek(value: Any, place: Place) -> Any:
         else:
             value = found
     return value
+
+
+def _entries_for(function: Any, keywords: tuple[str | None, ...]) -> list[Place]:
+    """Return where a `configure(**options)` has put some options, if it keeps them in one dict of its module."""
+    if type(function) is MethodType:
+        function = function.__func__
+    if type(function) is not FunctionType or not function.__code__.co_flags & inspect.CO_VARKEYWORDS:
+        return []
+    names = function.__globals__
+    dicts = [name for name in function.__code__.co_names if issubclass(type(names.get(name)), dict)]
+    holders = [name for name in dicts if all(keyword in names[name] for keyword in keywords)]
+    if len(holders) != 1:
+        return []
+    return [Place(names["__name__"], (holders[0], (keyword,))) for keyword in keywords if keyword]
 
 
 def _configures(place: Place) -> bool:

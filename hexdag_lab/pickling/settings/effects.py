@@ -19,11 +19,14 @@ _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setde
 
 
 class Chain(NamedTuple):
-    """A variable and a path from it. `in_place`: the container at its end is changed."""
+    """A variable and a path from it. `in_place`: the container at its end is changed.
+
+    `keywords` are those of a call that has no other arguments."""
 
     root: str
     path: tuple[Step, ...] = ()
     in_place: bool = False
+    keywords: tuple[str | None, ...] = ()
 
 
 def _chain(node: ast.AST) -> Chain | None:
@@ -115,8 +118,9 @@ class Effects:
                     self.computed.append((chain, statement))
             case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():  # as in `@registry.register`
                 self.calls += [chain for chain in map(_chain, node.decorator_list) if chain and chain.path]
-            case ast.Call(called) if chain := _chain(called):
-                self.calls.append(chain)
+            case ast.Call(called, positional, keywords) if chain := _chain(called):
+                names = () if positional else tuple(keyword.arg for keyword in keywords)
+                self.calls.append(chain._replace(keywords=names))
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
                     path = chain.path if chain.in_place else chain.path[:-1]
                     self.changes.append(Chain(chain.root, path, in_place=True))

@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import lru_cache
 from hashlib import sha256
 from importlib import import_module
+from itertools import accumulate
 from types import ModuleType
 from typing import NamedTuple
 
@@ -69,7 +70,7 @@ class AppliedSettings:
             after_imports(self._hooked, self._imported)
         self._hooked.update(self._files)
         for setting in self._wanted:
-            self._hooked.update((setting.place.module, setting.place.package, *setting.importers))
+            self._hooked.update(_with_packages(setting.place.module), setting.importers)
         for setting in self._wanted:
             if setting.is_lost and CALLED in setting.place.path:  # a module that travels by value loses it too
                 self._warn(setting)
@@ -88,7 +89,7 @@ class AppliedSettings:
         for setting in self._wanted:
             place = setting.place
             module = sys.modules.get(place.module)
-            awaited = {place.module} if setting.is_own else {place.module, place.package}
+            awaited = {place.module} if setting.is_own else _with_packages(place.module)
             if module is None or any(map(_is_loading, awaited - {name})):
                 continue
             if setting not in self._applied or self._applied[setting].module is not module:
@@ -143,6 +144,10 @@ def prepare_sent(settings: tuple[Setting, ...] | None, sent: SentModules, new: M
             lost.append(setting.place)
     for notice in lost_settings(lost):
         warn_user(notice.text)
+
+
+def _with_packages(module: str) -> set[str]:
+    return set(accumulate(module.split("."), "{}.{}".format))
 
 
 def _is_loading(name: str) -> bool:
