@@ -27,6 +27,7 @@ from typing import Any, NamedTuple, Protocol
 from ..core.base.errors import HexdagError
 from ..core.base.field_types import encodable
 from ..core.base.secrets import masked_known
+from ..core.runs.cases import CaseLeases, WalkerReport
 from ..core.runs.model_calls import (
     CallGrant,
     CallIntent,
@@ -89,12 +90,12 @@ class LabLink(NamedTuple):
 
 
 class MapReports(Protocol):
-    """What a map adds to the reports of its attempt. It is called on the reporting thread."""
+    """What a map or a walker adds to the reports of its attempt. It is called on the reporting thread."""
 
-    def take_report(self) -> MapReport | None:
+    def take_report(self) -> MapReport | WalkerReport | None:
         """Return the news of its items, if it has any. Then `follow` or `fail` comes next."""
 
-    def follow(self, allowed: int | ItemLease) -> None:
+    def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
         """The lab has journaled them, and lets this many items start."""
 
     def fail(self, error: Exception) -> None:
@@ -123,11 +124,17 @@ class CallScope(Activity):
     ) -> None:
         content = "" if scope == item_id else item_id.partition(".")[0]
         place = None if scope is None else StepPlace(scope, next(attempt.passes), item, failures, content=content)
+        if place is not None and outer is not None and outer.place is not None and outer.place.stage:
+            place = replace(place, stage=outer.place.stage, lease=outer.place.lease)
         super().__init__(place, outer, is_action=is_action)
         self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
         self.refusals: dict[str, int] = defaultdict(int)
+
+    @property
+    def is_private(self) -> bool:
+        return self.attempt.is_private or (self.place is not None and self.place.stage in self.attempt.private_stages)
 
     def of_item(self, item: Any, item_id: str, failures: int, *, scope: str | None = None) -> CallScope:
         return CallScope(self.attempt, item, item_id, failures, scope=scope)
@@ -256,6 +263,7 @@ class AttemptCalls:
         self.has_unrecorded_calls = self.has_answers = False
         self.pid = os.getpid()
         self.is_private, self._notes_routes = is_private, notes_routes
+        self.private_stages = frozenset[str]()
         self._news: SimpleQueue[_News] = SimpleQueue()
         self._waiting: list[AttemptTicket] = []
         self._in_flight = set[AttemptTicket]()
@@ -306,7 +314,7 @@ class AttemptCalls:
         return self.waits.why_stopped or scope.root.why_ended
 
     def show(self, ticket: AttemptTicket, text: str) -> None:
-        if self.settings.models.text and not self.is_private:
+        if self.settings.models.text and not ticket.scope.is_private:
             self.link.show(ticket.id, encodable(masked_known(text, ticket.request.secrets)))
 
     def reserve_for_agent(self, intent: CallIntent) -> Future[CallGrant]:
@@ -414,8 +422,12 @@ class AttemptCalls:
         if items is None and report == _NO_NEWS and not (self._has_steps and self.waits.has_news):
             return Grants()
         steps = self.waits.with_idle(report.steps) if self._has_steps else NO_STEPS
+        if isinstance(items, WalkerReport):
+            report = replace(report, steps=steps, of_cases=items)
+        else:
+            report = replace(report, steps=steps, of_map=items)
         try:
-            grants = self.link.report(replace(report, steps=steps, of_map=items))
+            grants = self.link.report(report)
         except Exception as error:
             if of_map is not None and items is not None:
                 of_map.fail(error)
@@ -521,7 +533,7 @@ class AttemptCalls:
             return
         self._note_price(ticket.scope, recorded)
         self.may_have_acted |= bool(recorded.tools)
-        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self.is_private)
+        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=ticket.scope.is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(ticket, receipt, response))
 
@@ -545,12 +557,12 @@ class AttemptCalls:
                 receipt = replace(receipt, tools=tuple(names))
             texts.append(CallTexts.of(ticket.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
-            receipts.append((receipt, is_whole and not receipt.error))
+            receipts.append((replace(receipt, is_private=ticket.scope.is_private), is_whole and not receipt.error))
         batch = self._store(texts)
         if batch is None:
-            return [replace(receipt, is_private=self.is_private) for receipt, _ in receipts]
+            return [receipt for receipt, _ in receipts]
         return [
-            replace(receipt, text=CallText(batch, position), is_replayable=is_replayable, is_private=self.is_private)
+            replace(receipt, text=CallText(batch, position), is_replayable=is_replayable)
             for position, (receipt, is_replayable) in enumerate(receipts)
         ]
 

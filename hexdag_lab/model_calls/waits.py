@@ -52,6 +52,7 @@ class AttemptWaits:
 
     Attributes:
         of_map: None unless the attempt runs the items of a map.
+        idle: The items whose steps all wait, and for what.
         on_idle: Called when `is_idle` changes, which is whether all work of the attempt waits.
         why_stopped: Any thread may set it. No step starts afterwards, and the requests stay open.
     """
@@ -66,7 +67,7 @@ class AttemptWaits:
         self._woken: dict[str, StepTicket] = {}  # they wait for room in their map
         self._held: dict[str, StepTicket] = {}  # they are announced again
         self._announced: list[StepTicket] = []
-        self._idle: dict[Activity, WaitReason] = {}
+        self.idle: dict[Activity, WaitReason] = {}
         self._moved_at: dict[Activity, float] = {}  # of the passes that have a held step
         self._reminded_at = time.monotonic()
         self._is_reminding = False
@@ -197,15 +198,15 @@ class AttemptWaits:
 
     def look(self) -> None:
         """Tell the items and the attempt whose waits have begun or ended."""
-        if not (self.parked or self._idle):
+        if not (self.parked or self.idle):
             return
         roots = {ticket.activity.root for ticket in self.parked.values()}
-        before = self._idle
-        self._idle = {root: kind for root in roots if (kind := root.wait_kind())}
-        for root in before.keys() | self._idle.keys():
-            if before.get(root) != self._idle.get(root):
-                root.note_wait(self._idle.get(root, ""))
-        is_idle = self._node in self._idle if self.of_map is None else self.of_map.is_idle()
+        before = self.idle
+        self.idle = {root: kind for root in roots if (kind := root.wait_kind())}
+        for root in before.keys() | self.idle.keys():
+            if before.get(root) != self.idle.get(root):
+                root.note_wait(self.idle.get(root, ""))
+        is_idle = self._node in self.idle if self.of_map is None else self.of_map.is_idle()
         if is_idle != self.is_idle and not self.why_stopped:
             self.is_idle = is_idle
             self.on_idle(is_idle)

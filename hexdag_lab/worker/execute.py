@@ -120,7 +120,7 @@ def _run_attempt(
         points = SafePoints(task, world.worker, say, world.answers)
         try:
             with recording_loading(calls, world):
-                loaded = _load(task, code, say, world)
+                loaded = load_code(task, code, say, world)
             began = time.perf_counter()  # the imports of a new worker are not the node's work
             sampled = task.sample and loaded.sample is not None
             with printing(tell, cell.copy) as printed, cell.recording(printed):
@@ -129,9 +129,9 @@ def _run_attempt(
                     Watch(task, say, own_process=world.threads is not None) as watch,
                     recording_loading(calls, world),
                 ):
-                    loaded, params, classes = _prepared(loaded, task, world)
+                    loaded, params, classes = prepare_code(loaded, task, world)
                 with imports, made_of(classes):
-                    arguments, restored = _arguments(task, params, upstream, world), _restored(task, world)
+                    arguments, restored = read_arguments(task, params, upstream, world), _restored(task, world)
                     earlier = {} if task.each is None else earlier_outcomes(task.each, world.fetch)
                 metrics = _earlier_metrics(task, world)
                 if sampled:
@@ -219,13 +219,13 @@ def _is_withdrawn(error: BaseException, world: Services) -> bool:
 # -- inputs
 
 
-def _load(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
+def load_code(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
     """The code of an attempt, after its `setup=`. The log lists the statements that build its globals."""
 
     def supervise(setup: Callable[[], None]) -> None:
         limited = task if task.each is None else task._replace(timeout=task.each.timeout)
         with ImportClock(lambda: None):  # as for the node, imports do not count
-            _in_time(limited, lambda _: setup(), world)
+            call_in_time(limited, lambda _: setup(), world)
 
     traits = traits_of(code)
     for statement in () if traits is None else traits.rebuilt:
@@ -233,7 +233,7 @@ def _load(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
     return with_own_agents(load(code, task.code.partition(".")[0], supervise), code, task, say)
 
 
-def _prepared(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict[str, Any], Classes]:
+def prepare_code(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict[str, Any], Classes]:
     """The code to call, a copy of its parameters, and the classes that its inputs get.
 
     A text is run first, because only then its classes exist."""
@@ -242,7 +242,7 @@ def _prepared(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict
         return loaded, loaded.values(task.params), loaded.brought
     if task.failure is None:
         source, digest = task.params[SOURCE], task.params[DIGEST]
-        fn, classes = _in_time(task, lambda _: text.defined(source, digest, loaded.brought), world)
+        fn, classes = call_in_time(task, lambda _: text.defined(source, digest, loaded.brought), world)
         loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
     else:  # the text itself may be what has failed
         classes = {**text.stored_classes(), **loaded.brought}
@@ -250,7 +250,7 @@ def _prepared(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict
     return loaded, loaded.values(params, classes), classes
 
 
-def _arguments(
+def read_arguments(
     task: Task, params: Mapping[str, Any], upstream: Mapping[str, AttemptOutcome], world: Services
 ) -> dict[str, Any]:
     arguments = dict(params)
@@ -316,7 +316,7 @@ def _input_ids(
     """Identify the inputs by new copies, because the node may have changed its own. Each item adds its value."""
     own = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
     with made_of(classes):
-        given = _arguments(task, {}, upstream, world), loaded.values(own, classes)
+        given = read_arguments(task, {}, upstream, world), loaded.values(own, classes)
     source = None if task.each is None else task.each.source
     ids = ContentIds()
     return InputIds(
@@ -374,7 +374,7 @@ def _called(
             raise Skip(skip_reason(loaded.when))
         return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx), of_node=True)
 
-    return validated_output(loaded, task, _in_time(task, call, world, ctx.log))
+    return validated_output(loaded, task, call_in_time(task, call, world, ctx.log))
 
 
 def _mapped(
@@ -401,7 +401,7 @@ def _mapped(
         running.result(attempt.run(), of_map=True)
         return attempt.result()
 
-    return _in_time(ctx.task, call, world, ctx.log)
+    return call_in_time(ctx.task, call, world, ctx.log)
 
 
 def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services) -> Any:
@@ -415,10 +415,10 @@ def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunCont
             call_callback(on_error, loaded.fn, named_arguments(loaded, task, arguments), task.failure)
         )
 
-    return validated_output(loaded, task, _in_time(task, call, world, ctx.log))
+    return validated_output(loaded, task, call_in_time(task, call, world, ctx.log))
 
 
-def _in_time(
+def call_in_time(
     task: Task, call: Callable[[RunningCall], Any], world: Services, log: Callable[[str], None] = lambda _: None
 ) -> Any:
     run, imports = copy_context().run, clock.get()

@@ -12,6 +12,7 @@ from typing import Any
 from ..base.errors import Refused
 from ..dag.catalog import HIGH
 from ..dag.changeset import Changeset
+from ..runs.cases import WALKER
 from ..runs.run import SETTLED, RunStatus
 from ..votes.policies.people import PersonForRisk
 from . import effects as ef
@@ -27,7 +28,8 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
-from .queues import commands
+from .queues import commands, walkers
+from .queues import reports as case_reports
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
@@ -63,14 +65,11 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         if isinstance(message, ms.COMMANDS):
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return step
-    if isinstance(message, ms.CallsReported) and message.fence < 0:
-        trial_steps.on_report(step, message)
-    elif getattr(message, "fence", 0) < 0:
-        trials.report(step, message)
-    elif (routed := shards.route(step, message)) is not None:
-        _HANDLERS[type(routed)](step, routed)
+    _route(step, message)
     if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
         shards.follow_pool(step, message)
+        if state.queue is not None:
+            walkers.follow_pool(step, message)
     if step.state.ledger.open and grants.may_lose_calls(step, message):
         grants.charge_lost(step, message)
     waits.follow_up(step, state, message)
@@ -81,6 +80,20 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         holding.begin_holds(step)
         holding.end_holds(step)
     return step
+
+
+def _route(step: Step, message: ms.Message) -> None:
+    is_of_walker = step.state.queue is not None and getattr(message, "node", "") == WALKER
+    if isinstance(message, ms.CallsReported) and is_of_walker:
+        case_reports.on_report(step, message)
+    elif is_of_walker and not isinstance(message, ms.COMMANDS):
+        walkers.on_message(step, message)
+    elif isinstance(message, ms.CallsReported) and message.fence < 0:
+        trial_steps.on_report(step, message)
+    elif getattr(message, "fence", 0) < 0:
+        trials.report(step, message)
+    elif (routed := shards.route(step, message)) is not None:
+        _HANDLERS[type(routed)](step, routed)
 
 
 def _wake_if_needed(step: Step) -> None:
@@ -255,6 +268,8 @@ def _tick(step: Step, m: ms.Tick) -> None:
         proposals.deadlines(step)
         questions.deadlines(step)
         holding.holds_due(step)
+        if step.state.queue is not None:
+            walkers.reloads_due(step)
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
@@ -265,6 +280,8 @@ def _dispatch(step: Step, m: ms.Dispatch) -> None:
     trials.end_trials(step)
     budget_requests.watch(step)
     attempts.dispatch(step, m)
+    if step.state.queue is not None:
+        walkers.dispatch(step)
     if step.short:
         budget_requests.watch(step)
 

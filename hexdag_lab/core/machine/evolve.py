@@ -46,7 +46,7 @@ from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
-from .queues.evolve_queue import QUEUES
+from .queues.evolve_queue import QUEUE_FOLLOW_UPS, QUEUES
 from .queues.state import QueueState
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
@@ -68,6 +68,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
         changed = follow_up(state, changed, event)
     if (count_restart := RESTARTS.get(type(event))) is not None:
         changed = count_restart(state, changed, event)
+    if state.queue is not None and (follow_up := QUEUE_FOLLOW_UPS.get(type(event))) is not None:
+        changed = follow_up(state, changed, event)
     if (changed.steps.parked or changed.steps.given_up) and changed.nodes is not state.nodes:
         changed = without_ended_waits(changed)
     if changed.moves:

@@ -15,6 +15,7 @@ from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of
 from .execution.holds import HeldNodes, holders, may_hold_below
 from .execution.readiness import lacks
+from .queues.table import is_stage
 from .state import RunState
 from .steps.announced import is_decided
 from .studies.ranking import library_margin
@@ -115,7 +116,8 @@ def _waits(state: RunState) -> Iterator[str]:
         entry = steps.entries[id_]
         if entry.state != "waiting" or (request not in state.proposals and request not in state.questions):
             yield f"{entry.intent} is listed as waiting for {request}, and is {entry.state}"
-        if entry.node not in state.nodes or state.nodes[entry.node].state in SETTLED:
+        has_ended = entry.node not in state.nodes or state.nodes[entry.node].state in SETTLED
+        if has_ended and not entry.intent.place.stage:
             yield f"{entry.node} has ended, but waits for {request}"
     requests = {entry.request for entry in steps.entries.values()}
     for id_ in sorted(requests.intersection(state.open).difference(steps.waits.values())):
@@ -200,6 +202,7 @@ def _queues(state: RunState) -> Iterator[str]:
             and not rec.reuse.asked
             and name not in waiting
             and name not in held
+            and not is_stage(state, name)
             and (name not in state.claims or state.claims[name].held)
             and capable(state, state.dag.entries[name].spec.requires)
         ):

@@ -334,6 +334,8 @@ class RunState(NamedTuple):
             return None if self.study.ended else self.study.deadline
         times = [*self.dues.values(), *(moving.due for moving in self.moves.values())]
         times += [question.due for question in self.open_questions() if question.due is not None]
+        if self.queue is not None:
+            times += [failed.due for failed in self.queue.unloadable.values() if failed.due is not None]
         times += [due for due in map(self.due_of, self.holds) if due is not None]
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)

@@ -91,6 +91,8 @@ class Task(NamedTuple):
     avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     goal: str = ""  # of the run, if an agent runs the node
     dry_run: DryRun | None = None  # None: its run is real
+    stages: tuple[Stage, ...] = ()  # of a walker, which runs the cases of a queue
+    stage_codes: tuple[bytes, ...] = ()  # their code, which the leader adds
 
     @property
     def id(self) -> AttemptId:
@@ -99,13 +101,34 @@ class Task(NamedTuple):
 
     @property
     def is_shard(self) -> bool:
-        """Whether it runs some items of a spread map, and has no result of its own."""
+        """Whether it runs some items of a spread map, or cases, and has no result of its own."""
+        if self.stages:
+            return True
         return self.each is not None and self.each.shard is not None and not self.each.shard.gathers
 
     @property
     def is_in_run(self) -> bool:
         """Whether it belongs to a run, and not to a trial or a study."""
         return self.fence > 0 and self.confined is None
+
+
+class Stage(NamedTuple):
+    """What a walker is told about one stage.
+
+    Attributes:
+        task: Has the shared inputs. Its `each` has no source if the stage is a plain node.
+        source: The name under which `own` has the cases themselves.
+        own: The inputs that depend on the case.
+        required: The parameters without a default.
+        is_skipped: Whether it needs a shared node that has no result.
+    """
+
+    task: Task
+    source: str
+    own: tuple[Input, ...]
+    required: frozenset[str]
+    may_fail: bool
+    is_skipped: bool
 
 
 def content_of(change: Changeset) -> bytes:

@@ -13,10 +13,16 @@ from ..base.codec import record
 from ..base.field_types import check_nested
 from ..base.frozen import FrozenDict
 from ..base.speedups import wide
-from .run import Failure
+from .failure import Failure
+from .shards import MAX_LOSSES
 from .value import Kept
 
 WALKER = "(cases)"  #: stands for the node in a walker's task and reports; no node can have this name
+KILLS_WORKERS = Failure(
+    "AttemptLost",
+    f"its worker has died {MAX_LOSSES} times while it ran, also when it ran alone; "
+    "look for a crash in a library, or for a lack of memory",
+)
 
 CaseState = Literal["waiting", "running", "asking", "done", "failed", "cancelled"]
 OPEN_STATES = ("waiting", "running", "asking")
@@ -56,12 +62,14 @@ class StageResult:
         kind: "own" if its result is `{key: value}`, and "absent" if that is an empty dict. "whole" if a plain node has
             returned something else, which is `value`. "skipped" if it has no result.
         failure: The error for which `on_error` has stood in, or that of an optional stage.
+        is_private: Whether the stage has `preview=False`.
     """
 
     kind: Literal["own", "whole", "absent", "skipped"]
     value: Kept | None = None
     seconds: float = 0.0
     failure: Failure | None = None
+    is_private: bool = False
 
 
 @wide
@@ -133,7 +141,6 @@ class WalkerReport:
         is_closing: Whether it takes no further case, because its worker is needed.
     """
 
-    number: int
     held: FrozenDict[int] = FrozenDict()
     ends: tuple[StageEnd, ...] = ()
     asking: tuple[str, ...] = ()

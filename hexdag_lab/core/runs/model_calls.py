@@ -18,6 +18,7 @@ from ..base.frozen import FrozenDict
 from ..base.wording import counted
 from ..base.wording import dollars as dollars
 from ..dag.options import exact
+from .cases import CaseLeases, WalkerReport
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
@@ -275,6 +276,7 @@ class CallReport:
     steps: StepReport = NO_STEPS
     of_map: MapReport | None = None
     pace: SlotRequest | None = None
+    of_cases: WalkerReport | None = None
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse"]
@@ -300,7 +302,7 @@ class Grants(NamedTuple):
 
     calls: tuple[CallGrant, ...] = ()
     steps: tuple[StepGrant, ...] = ()
-    items: int | ItemLease = 1
+    items: int | ItemLease | CaseLeases = 1
     pace: PaceReply | None = None
 
 
@@ -312,6 +314,7 @@ class CallSource:
         node: Empty for an agent's vote or proposal.
         start: Which start of the node it belongs to. Dask may start one attempt several times.
         experiment: In a study, the one that pays for it. `fit` names a fresh run of that experiment.
+        is_walker: Whether `fence` is that of a queue's walker. `item` is then the key of a case.
     """
 
     node: str = ""
@@ -322,6 +325,7 @@ class CallSource:
     agent: str = ""
     experiment: str = ""
     fit: str = ""
+    is_walker: bool = False
 
     @property
     def account(self) -> str:

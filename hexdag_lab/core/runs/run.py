@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
 from enum import StrEnum
 from typing import NamedTuple
 
 from ..base.codec import enum, record
 from ..base.frozen import FrozenDict
-from ..base.safe_text import safe
 from ..base.secrets import is_secret_name
 from ..base.speedups import wide
+from .failure import Failure as Failure
 from .files import Files
 from .items import NO_ITEMS, ItemChoice, ItemRecord
 from .model_calls import NO_CALLS, CallTotals
@@ -79,32 +78,6 @@ STARTED = frozenset({N.RUNNING, N.SUSPENDED, N.SUCCEEDED, N.FAILED})
 PASSED = frozenset({N.SUCCEEDED, N.SKIPPED})
 #: nothing is left to do, and no proposal is open
 RESTING = frozenset({R.SUCCEEDED, R.FAILED, R.CANCELLED})
-
-
-@record
-class Failure:
-    """The error of an attempt: its type and message, and the traceback without lines of this package.
-
-    types        the names of its class and of those that it derives from
-    final        another attempt would fail as well
-    retry_after  seconds that a server wants to be left alone
-    output       what the attempt printed and displayed before, for its cell in a notebook
-    notes        those of `add_note`
-    attributes   the name and the `repr` of each attribute that is a small literal, including `args`
-    """
-
-    kind: str
-    message: str
-    trace: str = ""
-    types: tuple[str, ...] = ()
-    final: bool = False
-    retry_after: float | None = None
-    output: Kept | None = field(default=None, repr=False)
-    notes: tuple[str, ...] = field(default=(), repr=False)
-    attributes: tuple[tuple[str, str], ...] = field(default=(), repr=False)
-
-    def __str__(self) -> str:
-        return safe(f"{self.kind}: {self.message}" if self.message else self.kind)
 
 
 @record

@@ -41,6 +41,7 @@ class StepPlace:
         failures: How often that item has failed in this attempt.
         is_resumed: Whether the node continues from its checkpoint.
         content: For the item of a dict, identifies its value.
+        stage: In a queue, the node. `item` is then the key of the case, and `lease` the number of its lease.
     """
 
     scope: str = ""
@@ -49,6 +50,8 @@ class StepPlace:
     failures: int = 0
     is_resumed: bool = False
     content: str = ""
+    stage: str = ""
+    lease: int = 0
 
     @property
     def root(self) -> str:
@@ -129,6 +132,8 @@ class StepIntent:
 
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""
+        if self.place.stage and other.place.stage:  # a case never gets another value
+            return self.place.item == other.place.item
         if self.params and other.params and self.params != other.params:
             return False
         if self.subject and other.subject and self.subject != other.subject and not self.is_keyed:

@@ -101,6 +101,8 @@ class Electorate:
         needs_person: Why agents may not decide this call of a tool, whatever the policy; empty if they may.
         credit_key: Under `EarnedTrust`, identifies the credit of these agents for this tool.
         is_trusted: Whether that credit was enough for their yes to decide.
+        changes_queue: Whether it changes a queue. It then has no deadline.
+        owner_confirms: Whether the owner has to approve it, although it is their own.
     """
 
     seats: tuple[Seat, ...]
@@ -120,6 +122,8 @@ class Electorate:
     needs_person: str = ""
     credit_key: str = ""
     is_trusted: bool = False
+    changes_queue: bool = False
+    owner_confirms: bool = False
 
 
 Ballots = dict[str, Ballot]

@@ -21,6 +21,7 @@ from ...core.machine import messages as ms
 from ...core.machine.events import AnyEvent, NodeKept
 from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
+from ...core.runs.cases import Case, CaseLeases
 from ...core.runs.files import Site
 from ...core.runs.model_calls import Grants
 from ...core.runs.run import NodeRecord, NodeState
@@ -93,8 +94,12 @@ class EffectHandlers:
                     await self._pool.withdraw(run, effect.attempts)
                 case ef.Hold():
                     await self._pool.hold(run, effect.attempts)
-                case ef.Answer(content=Grants() as grants) if grants.steps:
+                case ef.Answer(content=Grants() as grants) if grants.steps or isinstance(grants.items, CaseLeases):
                     checked = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
+                    if isinstance(leases := grants.items, CaseLeases):
+                        checked = checked._replace(
+                            items=leases._replace(new=tuple(map(self._checked_case, leases.new)))
+                        )
                     await self._pool.answer(run, effect._replace(content=checked))
                 case ef.Answer():
                     await self._pool.answer(run, effect)
@@ -115,6 +120,15 @@ class EffectHandlers:
             except HexdagError as error:
                 return StepGrant("refuse", why=str(error))
         return grant
+
+    def _checked_case(self, case: Case) -> Case:
+        """A walker fails a case that comes with a failure, and reads none of its values."""
+        try:
+            for kept in filter(None, (case.value, *(result.value for result in case.results.values()))):
+                self._shipping.key.check_value(kept, f"a value of case {case.key!r}")
+        except HexdagError as error:
+            return case._replace(failure=failure_of(error))
+        return case
 
     async def _end(self, run: str, state: RunState) -> None:
         """Let the pool delete the data of a resting run, except for results that exist nowhere else."""
@@ -154,16 +168,23 @@ class EffectHandlers:
     async def _fit(self, run: str, task: Task) -> Task | None:
         """The attempt, if its code and inputs carry the lab's key and are available. Otherwise it has failed."""
         try:
-            self._shipping.check(task)
-            if not self._shipping.at_hand(task.code):
-                await asyncio.to_thread(self._shipping.code, task.code)
-            if task.runs is not None:
-                code = await asyncio.to_thread(self._shipping.given, task.code, task.runs)
-                return task._replace(code=code, runs=None)
+            return await self._with_code(task)
         except HexdagError as error:
             self._put(run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
             return None
-        return task
+
+    async def _with_code(self, task: Task) -> Task:
+        self._shipping.check(task)
+        if not self._shipping.at_hand(task.code):
+            await asyncio.to_thread(self._shipping.code, task.code)
+        if task.runs is not None:
+            code = await asyncio.to_thread(self._shipping.given, task.code, task.runs)
+            return task._replace(code=code, runs=None)
+        if not task.stages:
+            return task
+        stages = [stage._replace(task=await self._with_code(stage.task)) for stage in task.stages]
+        codes = tuple(self._shipping.code(stage.task.code) for stage in stages)
+        return task._replace(stages=tuple(stages), stage_codes=codes)
 
 
 def only_in_pool(state: RunState) -> list[tuple[str, int]]:

@@ -18,6 +18,7 @@ from weakref import ref
 
 from ...core.base.errors import Refused
 from ...core.machine.events import AnyEvent
+from ...core.machine.queues.table import is_stage
 from ...core.machine.state import RunState
 from ...core.machine.studies.state import StudyState
 from ...worker.context import Note, Notes
@@ -105,7 +106,7 @@ class Feed:
             self._note_of_experiment(study, said)
             return
         rec = self.state.nodes.get(said.node)
-        if rec is None or not rec.is_latest(said.fence):
+        if rec is None or not (rec.is_latest(said.fence) or is_stage(self.state, said.node)):
             return  # it is from an attempt that is not wanted any more
         notes = [said] if isinstance(said, Note) else list(said.each())
         for note in notes:

@@ -14,6 +14,7 @@ from itertools import count
 from typing import Any
 
 from ...core.base.errors import HexdagError, NoRetry, NotAllowed
+from ...core.runs.cases import CaseLeases
 from ...core.runs.items import MAX_DENIED, Each, ItemReport
 from ...core.runs.model_calls import MapReport
 from ...core.runs.run import is_final, retry_delay
@@ -325,7 +326,7 @@ class MapAttempt:
     def _map_report(self, pending: Pending) -> MapReport:
         return MapReport(self._points.take_number(), self._context.run(self._report_of, pending))
 
-    def follow(self, allowed: int | ItemLease) -> None:
+    def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
         assert isinstance(allowed, int)
         self._progress.follow(allowed)
 

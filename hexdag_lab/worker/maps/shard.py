@@ -11,8 +11,9 @@ from functools import partial
 from itertools import count
 from typing import NoReturn
 
+from ...core.runs.cases import KILLS_WORKERS, CaseLeases
 from ...core.runs.model_calls import MapReport
-from ...core.runs.run import Failure, lacks_setup
+from ...core.runs.run import lacks_setup
 from ...core.runs.shards import MAX_LOSSES, ItemLease, ShardPlan, ShardReport
 from ...core.runs.steps import StepPlace
 from ..safepoint import Displaced
@@ -22,11 +23,6 @@ from .plan import MapPlan
 from .progress import AHEAD_SHARE, QUICK, ItemProgress, Pending
 
 FIRST_POLL, MAX_POLL = 0.1, 1.0  #: seconds without a report, after which it asks whether there are items or places
-KILLS_WORKERS = Failure(
-    "AttemptLost",
-    f"its worker has died {MAX_LOSSES} times while it ran, also when it ran alone; "
-    "look for a crash in a library, or for a lack of memory",
-)
 
 
 class ShardAttempt(MapAttempt):
@@ -148,8 +144,8 @@ class ShardAttempt(MapAttempt):
         plan = MapPlan(self._scope, ids, self._todo, list(self._steps.gone_items), self._renames)
         return ShardPlan(len(self._todo), self._at_once, self._stored(plan.encode()))
 
-    def follow(self, allowed: int | ItemLease) -> None:
-        if isinstance(allowed, int):
+    def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
+        if not isinstance(allowed, ItemLease):
             self._is_dismissed = True
             self._progress.follow(0)
             self._places.call_soon(self._dismiss)

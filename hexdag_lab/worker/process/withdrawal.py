@@ -5,9 +5,15 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Protocol
 
 from ...core.runs.attempt import Task
-from .timeout import GRACE, RunningCall, Stopped
+from .timeout import GRACE, Stopped
+
+
+class Stoppable(Protocol):
+    def withdraw(self) -> None:
+        """Stop its code, without waiting for that."""
 
 
 class Withdrawal:
@@ -18,7 +24,7 @@ class Withdrawal:
     def __init__(self, task: Task, free_slot: Callable[[], None]) -> None:
         self._may_interrupt = not task.effects and task.confined is None  # the sandbox kills its process
         self._free_slot: Callable[[], None] | None = free_slot  # None once the attempt has ended
-        self._running: RunningCall | None = None
+        self._running: Stoppable | None = None
         self._timer: threading.Timer | None = None
         self._lock = threading.Lock()
         self.is_requested = False
@@ -31,7 +37,7 @@ class Withdrawal:
         """Whether the attempt was told to stop, so that an error is not its own."""
         return self._is_interrupted
 
-    def watch(self, running: RunningCall) -> None:
+    def watch(self, running: Stoppable) -> None:
         """Call this before each call of the user's code."""
         with self._lock:
             self._running = running

@@ -22,6 +22,7 @@ from ...pickling.ship import Loaded, RunCode, load, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..process.slots import CodeHabits
+from ..queues.walker import walk
 from .generators import DrawWatch, References
 from .notices import notices_to, warn_user
 
@@ -69,6 +70,8 @@ def execute_watched(
     token = run_code.set(RunCode(scope, watch, warn=warn_user))
     try:
         with notices_to(say):
+            if task.stages:
+                return walk(task, say, world)
             return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)

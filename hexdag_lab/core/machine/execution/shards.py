@@ -16,6 +16,7 @@ from ...runs.worker import WorkerState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..queues.wakes import wake_cases
 from ..state import RunState
 from ..step import Step
 from . import attempt_failures, attempts, maps
@@ -57,6 +58,8 @@ def _end(step: Step, node: str, fence: int, change: ShardChange, why: str = "") 
 
 def wake(step: Step, node: str, content: Wake) -> None:
     """Tell the attempt of a node, on all its workers, that something which waits may go on."""
+    if step.state.queue is not None:
+        wake_cases(step, content)
     steps = step.state.steps
     if node in steps.parked or node in steps.given_up:  # at once, so that nobody takes the run for stuck
         step.emit(ev.NodeUnparked, node=node, version=step.state.version)

@@ -10,7 +10,9 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...runs.agent_calls import CallOutcome
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
+from ...runs.steps import StepPlace
 from .. import events as ev
+from ..queues.table import leased_case
 from ..state import RunState
 from ..steps.passes import ScopePass
 from ..steps.unmarked_tools import note_unmarked
@@ -138,14 +140,19 @@ def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCal
     return _note_step(state, reservation, e.call, origin, e.at)
 
 
+def _is_current(state: RunState, source: CallSource, place: StepPlace) -> bool:
+    if source.is_walker:
+        return leased_case(state, place) is not None
+    rec = state.nodes.get(source.node)
+    if rec is None or rec.fence != source.fence:
+        return False
+    return rec.worker == source.worker if rec.spread is None else rec.runs_on(source.worker)
+
+
 def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, origin: str, at: float) -> RunState:
     """Return the state with a model call that has ended among the steps of its pass."""
     source = call.source
-    rec = state.nodes.get(source.node)
-    if call.place is None or rec is None or rec.fence != source.fence:
-        return state
-    is_current = rec.worker == source.worker if rec.spread is None else rec.runs_on(source.worker)
-    if not is_current:
+    if call.place is None or not _is_current(state, source, call.place):
         return state
     current = ScopePass.at(state, source.node, call.place, at)
     if current.is_outdated:
@@ -166,7 +173,7 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
 
 def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> RunState:
     rec = state.nodes.get(source.node)
-    if rec is None or rec.fence != source.fence or receipt.error:
+    if rec is None or receipt.error or not (source.is_walker or rec.fence == source.fence):
         return state
     as_sent = replace(receipt, replayed=False) if receipt.replayed else receipt
     return state._replace(nodes=state.nodes.set(source.node, rec._replace(calls=rec.calls.plus(as_sent))))
@@ -276,6 +283,8 @@ def _items_reported(before: RunState, state: RunState, e: ev.ItemsReported) -> R
 
 
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    if state.queue is not None:  # a change starts no case again, and those that lack money keep their code
+        return state
     state = guard_new_passes(state, e)
     if not state.ledger.refused:
         return state
@@ -295,6 +304,7 @@ CALL_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.NodeRepeated: _declare,
     ev.NodeSucceeded: _declare,
     ev.NodeTried: _declare,
+    ev.StageEnded: _declare,
     ev.ItemsReported: _items_reported,
     ev.NodeReused: lambda before, state, e: _begin_pass(state, e.node),
     ev.VersionCommitted: _version_committed,

@@ -34,9 +34,11 @@ from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse
 from ..proposals.advice import reviewer_seats
+from ..queues.retries import replay_in_order
+from ..queues.table import queue_of, version_at
 from ..state import RunState
 from ..step import Step
-from ..steps.passes import ScopePass, code_of, short_digest
+from ..steps.passes import ScopePass, code_of, short_digest, stamp_of
 from ..steps.replay_rules import RULES, RestartCounts, restart_between
 from ..trials.rewind import RewoundPass
 from .amounts import amount_of, rest_for, unreserved_beside
@@ -48,8 +50,9 @@ from .paced_nodes import decide_pace
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
 AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
 LOST = "its answer was lost"
+_OF_CASES = (ev.CasesAdded, ev.CasesLeased, ev.CasesMoved, ev.StageEnded, ev.CaseEnded)
 #: a busy map has many of these, and none of them ends an attempt or a wait
-ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded)
+ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded, *_OF_CASES)
 
 
 class CallLimit(NamedTuple):
@@ -164,10 +167,8 @@ def _with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> 
 
 
 def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, is_lost: bool = False) -> None:
-    source = reservation.source
-    step.emit(
-        ev.ModelCalled, node=source.node, version=step.state.version, source=source, call=receipt, is_lost=is_lost
-    )
+    source, version = reservation.source, version_at(step.state, reservation.place)
+    step.emit(ev.ModelCalled, node=source.node, version=version, source=source, call=receipt, is_lost=is_lost)
 
 
 def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLimit | None) -> list[CallGrant]:
@@ -191,7 +192,8 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if isinstance(fitted, CallGrant):
             grants.append(fitted)
             continue
-        if limit is not None or intent.agent or source.fence < 0:  # else no later intent depends on it
+        if limit is not None or intent.agent or source.fence < 0 or (source.is_walker and fitted.replays):
+            # Otherwise no later intent depends on it.
             state = reserve(state, fitted)
         reservations.append(fitted)
         grants.append(_grant_for(state, fitted))
@@ -266,10 +268,12 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
-    if intent.old_step and reservation.key not in state.ledger.answers:
+    if intent.old_step and not source.is_walker and reservation.key not in state.ledger.answers:
         reservation = _with_old_key(state, reservation, intent) or reservation
     if source.fence < 0 and (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
         return rewound.reservation_for(reservation)
+    if source.is_walker and not intent.is_fresh and (replayed := replay_in_order(state, reservation, now)) is not None:
+        return replayed
     recorded = state.ledger.answers.get(reservation.key)
     if recorded is None or intent.is_fresh or not state.ledger.models.replay:
         return reservation
@@ -283,7 +287,7 @@ def _is_replayed(state: RunState, recorded: RecordedAnswer, call: CallReservatio
     restart = restart_between(RestartCounts(recorded.code, recorded.failures), RestartCounts(call.code, call.failures))
     if RULES[restart].results == "all":
         return True
-    if call.place is None or call.source.node not in state.nodes:
+    if call.place is None or not (call.place.stage or call.source.node in state.nodes):
         return False
     return recorded.origin in ScopePass.at(state, call.source.node, call.place, now).scope.pinned
 
@@ -294,6 +298,9 @@ def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent)
         # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.
         fit = source.fit.removesuffix(AGAIN)
         return replace(reservation, key=short_digest(source.node, fit, intent.item_failures, intent.digest))
+    if intent.place is not None and intent.place.stage:
+        stamp = stamp_of(state, source.node, intent.place)
+        return replace(reservation, key=short_digest(source.node, stamp.sample, intent.digest), failures=stamp.failures)
     steps = state.steps.of_node(source.node)
     code = ""
     if source.node in state.dag:
@@ -356,6 +363,8 @@ def _is_lost(step: Step, reservation: CallReservation, m: ms.Message) -> bool:
         return step.at >= reservation.due
     if isinstance(m, ms.WorkerSeen) and m.worker == source.worker:
         return m.state in (WorkerState.FAILED, WorkerState.GONE)
+    if source.is_walker:
+        return str(source.fence) not in queue_of(state).walkers
     if state.study is not None:
         is_repeat = isinstance(m, ms.Started) and m.fence == source.fence
         return is_repeat or str(source.fence) not in state.study.running

@@ -7,6 +7,7 @@ from dataclasses import replace
 from ...runs.pacing import NodePace, PaceReply, SendSlots, SlotRequest
 from .. import events as ev
 from .. import messages as ms
+from ..queues.table import is_stage
 from ..step import Step
 from .cost_guard import why_held
 from .evolve_calls import reservation_of
@@ -40,7 +41,7 @@ def _note_queued(step: Step, request: SlotRequest, slots: SendSlots) -> None:
 
 
 def _decide_for_node(step: Step, m: ms.CallsReported, reply: PaceReply) -> PaceReply:
-    rec = step.current(m)
+    rec = step.record(m.node) if is_stage(step.state, m.node) else step.current(m)
     if rec is None:
         return reply
     request, shown = m.report.pace, rec.items.pace

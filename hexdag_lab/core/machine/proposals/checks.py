@@ -12,6 +12,7 @@ from ...dag.catalog import has_plain_params, key_of, least_cost
 from ...dag.changeset import Changeset
 from ...dag.dag import unbound_params
 from ...dag.node import NodeSpec
+from ...dag.stages import split_graph
 from ...proposals.proposal import Check, Effect, Proposal, ProposalState
 from ...runs.budget import Budget
 from ...runs.inputs import inputs_after
@@ -20,7 +21,9 @@ from ...runs.run import SETTLED
 from ...votes.agent import EXECUTOR, Seat
 from ...votes.ballot import Choice
 from ..budget.limits import changed, counts_dollars, wanted
-from ..execution.attempts import capable, cut_off
+from ..execution.attempts import NOTHING, capable, cut_off
+from ..queues.graph_rules import graph_problem
+from ..queues.table import queue_of
 from ..state import RunState
 from .impact import effect_now, effect_of, gains
 
@@ -42,6 +45,8 @@ def examine(
     checks += _unbound(state, rebased)
     checks += _capabilities(state, rebased)
     checks += _agents(state, rebased)
+    if state.queue is not None:
+        checks += _of_queue(state, rebased)
     if voted is None:
         effect = effect_of(state, rebased, made, seed, at)
     else:
@@ -49,10 +54,24 @@ def examine(
     return effect, (*checks, *_budget(state, rebased, made, effect, at, voted is None))
 
 
+def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
+    assert rebased.target is not None
+    source = queue_of(state).terms.source
+    if (problem := graph_problem(rebased.target, source)) is not None:
+        return [Check("queue", False, problem.message, "", problem.fix)]
+    if source in rebased.inputs:
+        return [Check("queue", False, f"{source} holds the cases, and is no input", "", "use queue.add(…)")]
+    stages = split_graph(rebased.target, source).stages
+    text, fix = "has a result for each case, and none of its own", "use queue.retry(), or add the case under a new key"
+    return [Check("queue", False, f"{name} {text}", name, fix) for name in rebased.results if name in stages]
+
+
 def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
     assert rebased.target is not None
     touched = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
     inputs, found = inputs_after(state.inputs, rebased), []
+    if state.queue is not None and state.queue.terms.source not in rebased.target:
+        inputs = inputs.updated({state.queue.terms.source: NOTHING})
     for name in sorted(rebased.target if rebased.inputs else touched):
         entry = rebased.target.entries.get(name)
         for param in unbound_params(entry, inputs) if entry else ():

@@ -10,10 +10,12 @@ from ...dag.code.source.text_nodes import is_text
 from ...proposals.proposal import Proposal
 from ...runs.run import SETTLED
 from ...votes.agent import Role, Seat
+from ...votes.policies.people import needs_owner
 from ...votes.policy import Electorate, Verdict
 from ...votes.trust import Earned
 from ..state import RunState
 from ..studies.opening import extended_terms
+from .other_results import reverted
 from .outcomes import trust_now
 
 
@@ -43,7 +45,27 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
         measured=proposal.evidence is not None,
         fixes_file=proposal.fix is not None,
     )
+    if state.queue is not None:
+        electorate = _for_queue(state, proposal, electorate)
     return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
+
+
+def _for_queue(state: RunState, proposal: Proposal, electorate: Electorate) -> Electorate:
+    """A cell that runs again must not reach real cases unseen. A revert or a rerun brings nothing new."""
+    electorate, change = replace(electorate, changes_queue=True), proposal.changeset
+    is_rerun = not (change.nodes or change.edges or change.inputs or any(change.results.values()))
+    if proposal.by != state.owner or not needs_owner(state.policy) or is_rerun or _is_revert(state, proposal):
+        return electorate
+    seats = sorted((*electorate.seats, state.seats[state.owner]), key=lambda seat: seat.id)
+    return replace(electorate, seats=tuple(seats), owner_confirms=True)
+
+
+def _is_revert(state: RunState, proposal: Proposal) -> bool:
+    change = proposal.changeset
+    if proposal.follows or any(outcome and not outcome.version for outcome in change.results.values()):
+        return False
+    reverts = (reverted(state, old.number) for old in state.versions[:-1] if old.dag == change.target)
+    return any((revert.handling, revert.inputs) == (change.handling, change.inputs) for revert in reverts)
 
 
 def may_join(proposal: Proposal, seat: Seat) -> bool:

@@ -9,6 +9,7 @@ from ...base.frozen import FrozenDict
 from ...runs.cases import Case
 from ...runs.run import backoff
 from .. import events as ev
+from ..model_calls.evolve_calls import receipt_of
 from ..state import RunState
 from .state import LoadFailure, QueueState, Walker
 from .table import graph_of, queue_of
@@ -90,23 +91,21 @@ def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
             queue = queue.with_walker(walker)._replace(last_fence=e.fence)
         case "started":
             queue = queue.with_walker(walker._replace(worker=e.worker))
-        case "loaded":
-            queue = queue.with_walker(walker._replace(at_once=e.at_once))
-        case "closing":
-            queue = queue.with_walker(walker._replace(is_closing=True))
+        case "loaded" | "closing":
+            queue = queue.with_walker(walker._replace(at_once=e.at_once, is_closing=e.change == "closing"))
         case _:
-            queue = _without_walker(queue, walker, e)
+            queue = _without_walker(queue, walker, is_lost=e.change == "lost")
+            queue = queue._replace(full_at=e.at if e.change == "no_room" else None)
     return state._replace(queue=_with_load_result(queue, e))
 
 
-def _without_walker(queue: QueueState, walker: Walker, e: ev.WalkerChanged) -> QueueState:
+def _without_walker(queue: QueueState, walker: Walker, *, is_lost: bool = False) -> QueueState:
     rows = []
     for case in map(queue.cases.__getitem__, sorted(walker.cases)):
         if case.state == "running":
-            case = case._replace(state="waiting", losses=case.losses + (e.change == "lost"))
+            case = case._replace(state="waiting", losses=case.losses + is_lost)
         rows.append(case._replace(walker=0))
-    full_at = e.at if e.change == "no_room" else None
-    return queue._replace(walkers=queue.walkers.without({str(e.fence)}), full_at=full_at).with_cases(rows)
+    return queue._replace(walkers=queue.walkers.without({str(walker.fence)})).with_cases(rows)
 
 
 def _with_load_result(queue: QueueState, e: ev.WalkerChanged) -> QueueState:
@@ -138,4 +137,68 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.CaseRetried: _case_retried,
     ev.WalkerChanged: _walker_changed,
     ev.LoadDue: _load_due,
+}
+
+
+# -- What other events mean for a queue. Each function gets the state before the event, and the state after it.
+
+
+def _without_walkers(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    queue = queue_of(state)
+    for walker in queue.walkers.values():
+        queue = _without_walker(queue, walker)
+    return state._replace(queue=queue._replace(full_at=None, unloadable=FrozenDict()))
+
+
+def _run_ended(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    state = _without_walkers(before, state, e)
+    unfinished = [case for case in queue_of(state).cases.values() if case.is_open]
+    return _with_cases(state, [case._replace(state="cancelled", ended_at=e.at) for case in unfinished])
+
+
+def _pool_changed(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    return state._replace(queue=queue_of(state)._replace(full_at=None))
+
+
+def _with_row(state: RunState, case: Case) -> RunState:
+    """For a change that no count or list depends on."""
+    queue = queue_of(state)
+    return state._replace(queue=queue._replace(cases=queue.cases.set(case.key, case)))
+
+
+def _step_reached(before: RunState, state: RunState, e: ev.StepReached) -> RunState:
+    if not e.step.place.stage or e.step.id in before.steps.entries:
+        return state
+    case = queue_of(state).cases[e.step.place.item]
+    return _with_row(state, case._replace(steps=(*case.steps, e.step.id)))
+
+
+def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunState:
+    """A call that seemed lost may be charged anew, or not at all."""
+    for id_ in ids:
+        old, new = before.ledger.entries.get(id_), state.ledger.entries.get(id_)
+        entry = new or old
+        if entry is None or not (entry.source.is_walker or entry.source.agent):
+            continue
+        if (case := queue_of(state).cases.get(entry.source.item)) is None:
+            continue
+        if old is not None:
+            calls = tuple(call for call in case.calls if call != id_)
+            case = case._replace(calls=calls, cost=case.cost - (old.receipt.cost or 0))
+        if new is not None:
+            case = case._replace(calls=(*case.calls, id_), cost=case.cost + (new.receipt.cost or 0))
+        state = _with_row(state, case)
+    return state
+
+
+QUEUE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
+    ev.RunAttached: _without_walkers,
+    ev.RunEnding: _run_ended,
+    ev.RunFinished: _run_ended,
+    ev.PoolOffered: _pool_changed,
+    ev.WorkerChanged: _pool_changed,
+    ev.StepReached: _step_reached,
+    ev.ModelCalled: lambda before, state, e: _follow_calls(before, state, [e.call.id]),
+    ev.AgentCalled: lambda before, state, e: _follow_calls(before, state, [receipt_of(e).id]),
+    ev.CallsReserved: lambda before, state, e: _follow_calls(before, state, e.released),
 }

@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from ...dag.node import NodeSpec
+from ...proposals.tool_call import EarlierCall
 from ...runs.cases import Case
+from ...runs.model_calls import FREE, CallReservation
+from ...runs.steps import StepIntent, StepPlace
 from ..state import RunState
+from ..steps.passes import ScopePass
 from ..steps.record import StepEntry
-from .table import graph_of
+from .table import graph_of, leased_case, queue_of
 
 
 def actions_of(state: RunState, case: Case) -> list[StepEntry]:
@@ -21,4 +28,61 @@ def plan_retry(state: RunState, case: Case) -> tuple[tuple[str, ...], tuple[tupl
     acted.update(stage for stage in (*ran, case.stage) if stage in nodes and nodes[stage].effects)
     last = max((place for place, stage in enumerate(stages) if stage in acted), default=-1)
     keeps = tuple(stage for stage in case.results if stage not in stages[last + 1 :])
-    return keeps, ()
+    return keeps, _calls_before(state, [entry for entry in actions_of(state, case) if entry.node not in keeps])
+
+
+def _calls_before(state: RunState, actions: list[StepEntry]) -> tuple[tuple[str, str], ...]:
+    todo = [entry for entry in actions if not entry.is_superseded and _is_outermost(entry.intent.place)]
+    keys = dict[str, str]()
+    while todo:
+        for key, origin in todo.pop().before:
+            if origin not in keys:
+                keys[origin] = key
+                todo += filter(None, [state.steps.entries.get(origin)])
+    calls = sorted(filter(None, map(state.ledger.entries.get, keys)), key=lambda call: call.seq)
+    return tuple((call.receipt.id, keys[call.receipt.id]) for call in calls if call.receipt.is_replayable)
+
+
+def _is_outermost(place: StepPlace) -> bool:
+    return place.scope == place.root
+
+
+def replay_in_order(state: RunState, call: CallReservation, now: float) -> CallReservation | None:
+    """Give a call before a retried case's last action the next recorded answer, because its prompt may be new."""
+    place, entries = call.place, state.ledger.entries
+    if place is None or not place.stage or not _is_outermost(place) or not state.ledger.models.replay:
+        return None
+    if (case := leased_case(state, place)) is None or not case.replays:
+        return None
+    current = ScopePass.at(state, place.stage, place, now)
+    if all(key in current.scope.progress.seen for key in current.scope.expected):
+        return None
+    under_way = (other.step for other in state.ledger.open.values() if other.place == place and other.id != call.id)
+    taken = {*current.scope.progress.seen, *under_way}
+    left = {key: id_ for id_, key in case.replays if key not in taken and entries[id_].source.node == place.stage}
+    if not left:
+        return None
+    key = call.step if call.step in left else next(iter(left))  # calls side by side come in any order
+    return replace(call, amount=FREE, replays=left[key], step=key, key=entries[left[key]].key)
+
+
+def earlier_in_other_stage(current: ScopePass, intent: StepIntent) -> EarlierCall | None:
+    """Return the action that a retried case may be repeating, because its stage was renamed or the call has moved."""
+    state = current.state
+    if not intent.place.stage or not (case := queue_of(state).cases[intent.place.item]).retries:
+        return None
+    actions, nodes = actions_of(state, case), state.versions[case.version - 1].dag.nodes
+    repeated = {entry.origin for entry in actions if entry.version == case.version}
+    found = []
+    for entry in actions:
+        if entry.node == current.node or entry.intent.name != intent.name or entry.origin in repeated:
+            continue
+        then = state.versions[entry.version - 1].dag.nodes
+        if all(_differs(then.get(name), nodes.get(name)) for name in (entry.node, current.node)):
+            found.append(entry)
+    found.sort(key=lambda entry: entry.intent.digest != intent.digest)
+    return EarlierCall(found[0].id, found[0].arguments) if found else None
+
+
+def _differs(old: NodeSpec | None, new: NodeSpec | None) -> bool:
+    return old is None or new is None or old.digest != new.digest

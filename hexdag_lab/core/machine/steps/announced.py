@@ -12,6 +12,7 @@ from ...runs.steps import StepGrant, StepIntent
 from .. import events as ev
 from ..proposals.apply_proposal import MOVED, end
 from ..questions.questions import open_question
+from ..queues.table import version_at
 from ..state import RunState
 from ..step import Step
 from .passes import ScopePass
@@ -37,14 +38,14 @@ class AnnouncedStep(ABC):
     @property
     def may_only_replay(self) -> bool:
         """Whether the node has its result, and the pool only computes that again."""
-        return not self.step.state.nodes[self.node].submitted
+        return not self.intent.place.stage and not self.step.state.nodes[self.node].submitted
 
     def record(self, state: StepState, **fields: Any) -> StepGrant:
         """Journal what the step does, and return the grant for that."""
         intent = replace(
             self.intent, gone_items=(), renames=(), is_quiet=False, editable="", has_edited=False, may_take_note=False
         )
-        version = self.step.state.version
+        version = version_at(self.step.state, intent.place)
         replaced = self.current.request(intent.key)
         self.step.emit(
             ev.StepReached, node=self.node, version=version, step=intent, state=state, worker=self.worker, **fields

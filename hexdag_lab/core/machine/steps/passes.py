@@ -9,6 +9,7 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from ...runs.steps import StepIntent, StepPlace
+from ..queues.table import leased_case, queue_of, waiting_steps
 from ..state import RunState
 from .record import NEW_SCOPE, Mark, PassId, PassProgress, ScopeRecord, StepEntry
 from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
@@ -35,11 +36,17 @@ def _shared_stamp(of_node: RestartCounts, code: str, item_failures: int) -> Rest
 
 
 def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
+    if place.stage:
+        return place.lease, 0, place.number
     rec = state.nodes[node]
     return rec.fence, rec.repeats, place.number
 
 
 def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
+    if place.stage:  # a case gets other code only by a retry, and that keeps what has led to its actions
+        case = queue_of(state).case(place.item)
+        retries = 0 if case is None else case.retries
+        return RestartCounts(failures=(retries, place.failures), retries=retries)
     steps = state.steps.of_node(node)
     stamp = _shared_stamp(steps.stamp, code_of(state, node), place.failures)
     if not steps.item_reruns or (own := steps.item_reruns.get(place.root)) is None:
@@ -49,6 +56,8 @@ def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
 
 def has_caller(state: RunState, entry: StepEntry) -> bool:
     """Whether the attempt that has announced a step still runs."""
+    if entry.intent.place.stage:
+        return leased_case(state, entry.intent.place) is not None
     rec = state.nodes[entry.node]
     return rec.submitted and rec.fence == entry.pass_id[0]
 
@@ -252,12 +261,17 @@ class ScopePass(NamedTuple):
         own = self.tool(key)
         inside = f"{self.place.scope}/"
         found = []
-        for entry in map(self.state.steps.entries.__getitem__, self.state.steps.waits):
+        for entry in self._waiting():
             scope = entry.intent.place.scope
             is_earlier = entry.node == self.node and entry.pass_id[:2] < self.scope.pass_id[:2]
             if is_earlier and scope.startswith(inside) and not (own and scope.startswith(inside + own.call)):
                 found.append(entry)
         return found
+
+    def _waiting(self) -> Iterable[StepEntry]:
+        if self.place.stage:  # a thousand other cases may wait
+            return waiting_steps(self.state, queue_of(self.state).cases[self.place.item])
+        return map(self.state.steps.entries.__getitem__, self.state.steps.waits)
 
     def unclaimed(self) -> list[StepEntry]:
         """Return the open requests of earlier passes that this one has not reached."""

@@ -62,13 +62,17 @@ def _follow_new_list(step: Step) -> None:
             step.emit(ev.ItemsReturned, node=e.node, version=e.version, items=e.report.returned)
 
 
-def _record_ends(step: Step, m: ms.CallsReported) -> None:
+def record_outcomes(step: Step, report: StepReport) -> None:
     """A report is repeated until it is answered, so what is known is skipped."""
-    report = m.report.steps
     for end in report.ends:
         entry = step.state.steps.entries.get(end.id)
         if entry is not None and entry.state in ("running", "unknown") and entry.outcome != end.outcome:
             waits.end_step(step, entry, end.outcome)
+
+
+def _record_ends(step: Step, m: ms.CallsReported) -> None:
+    report = m.report.steps
+    record_outcomes(step, report)
     if not report.dropped:
         return
     entries = filter(None, map(step.state.steps.entries.get, report.dropped))
@@ -94,10 +98,15 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
         return AGAIN
     if not rec.runs_on(m.worker) or not (rec.submitted or rec.state is NodeState.SUCCEEDED):
         return replaced
+    return decide_step(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
+
+
+def decide_step(step: Step, node: str, intent: StepIntent, worker: str) -> StepGrant:
+    """Decide a step of the current attempt, or of the current lease of a case."""
     known = step.state.steps.entries.get(intent.id)
     if known is not None and known.state != "waiting":
         return grant_for(step.state, known)
-    announced = _kind_of(step, intent)(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
+    announced = _kind_of(step, intent)(step, node, intent, worker)
     if announced.current.is_outdated:
         return StepGrant("refuse", why="its item has started again")
     announced.intent = match_whole_numbers(announced.current, intent)

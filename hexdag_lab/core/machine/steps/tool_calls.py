@@ -13,9 +13,11 @@ from ...proposals.proposal import ProposalState
 from ...proposals.tool_call import EarlierCall, ProposedCall
 from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from ...runs.result_metrics import is_hidden
-from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, call_text
+from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
 from ...runs.value import Kept
 from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
+from ..queues.retries import earlier_in_other_stage
+from ..queues.table import queue_of, records_of
 from ..state import RunState
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .doubts import Doubt, ask_about, doubt_about, shared_question
@@ -76,6 +78,8 @@ class AnnouncedCall(AnnouncedStep):
         failed = self.current.failed_try(self.intent)
         if failed is not None and failed.has_raised_in_doubt:
             return self._repeat(failed, asked)
+        if self.intent.place.stage:
+            return self._begin()
         return ask_about_other_scopes(self) or self._begin()
 
     def _is_still_true(self, recorded: StepEntry) -> bool:
@@ -105,7 +109,9 @@ class AnnouncedCall(AnnouncedStep):
         in_scope = (entry for entry in running if entry.intent.place.scope == self.intent.place.scope)
         earlier = (entry for entry in in_scope if not self.current.owns(entry))
         # A pass has no time of its own until its first step is journaled, which may be this one.
-        began = max(self.step.state.nodes[self.node].began, steps.scope(self.node, self.intent.place.scope).began)
+        began = steps.scope(self.node, self.intent.place.scope).began
+        if not self.intent.place.stage:
+            began = max(began, self.step.state.nodes[self.node].began)
         return any(self.step.at < max(began, entry.at) + FINISH_SECONDS for entry in earlier)
 
     def _standing_request(self) -> StepEntry | None:
@@ -232,7 +238,9 @@ class AnnouncedCall(AnnouncedStep):
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
         left_out = self._left_out()
-        earlier = match_earlier(self.current, self.intent, left_out)
+        earlier = match_earlier(self.current, self.intent, left_out) or earlier_in_other_stage(
+            self.current, self.intent
+        )
         if left_out or earlier or self.intent.needs_vote or self._retries_corrected():
             return self._put_to_vote(left_out, earlier)
         return self._run(self._call_key())
@@ -296,7 +304,7 @@ class AnnouncedCall(AnnouncedStep):
             intent.code,
             needs_person=self._why_person(left_out, earlier),
             done_before=self._done_before() if differs else (),
-            is_private=intent.is_private or _has_private_input(self.step.state, self.node),
+            is_private=intent.is_private or _has_private_input(self.step.state, self.node, intent.place),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
             injected=intent.injected,
             earlier=earlier,
@@ -353,7 +361,11 @@ def _corrected(intent: StepIntent) -> dict[str, object]:
     return {} if intent.correction is None else intent.correction.values
 
 
-def _has_private_input(state: RunState, node: str) -> bool:
+def _has_private_input(state: RunState, node: str, place: StepPlace) -> bool:
+    if place.stage:
+        case = queue_of(state).cases[place.item]
+        above, records = state.versions[case.version - 1].dag.above(node), records_of(state, case.version)
+        return any(case.results[up].is_private if up in case.results else is_hidden(records[up]) for up in above)
     return any(is_hidden(state.nodes[name]) for name in state.dag.above(node))
 
 

@@ -39,7 +39,9 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     if not events:
         return
     steps = step.state.steps
-    nodes = sorted({steps.entries[id_].node for id_ in steps.waits})
+    waiting = map(steps.entries.__getitem__, steps.waits)
+    # A case keeps its version, whatever becomes of its stage.
+    nodes = sorted({entry.node for entry in waiting if not entry.intent.place.stage})
     for node in nodes:
         if has_ended(step.state, node):
             drop(step, node, steps.waiting_in(node), f"{node} has ended without it")
@@ -170,7 +172,7 @@ def _restart_edited(step: Step, change: Changeset, waiting: set[str]) -> None:
 
 def end_step(step: Step, entry: StepEntry, outcome: StepOutcome) -> None:
     """Journal the outcome of a tool. A late one answers the question whether it was done."""
-    version = step.state.version
+    version = entry.version if entry.intent.place.stage else step.state.version
     step.emit(ev.StepEnded, node=entry.node, version=version, step=entry.id, tool=entry.intent.name, outcome=outcome)
     asking = step.state.steps.scope(entry.node, entry.intent.place.scope).requests.get(entry.key, "")
     if asking in step.state.steps.waits:

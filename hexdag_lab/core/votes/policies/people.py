@@ -62,7 +62,7 @@ class OwnerDecides(Policy):
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         owner = electorate.owner
-        if electorate.proposer == owner:
+        if electorate.proposer == owner and not electorate.owner_confirms:
             return Opinion(Verdict.YES, f"{owner} is the owner")
         return first_answer(ballots, tuple(s.id for s in electorate.seats if s.id == owner))
 
@@ -174,11 +174,11 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 
 
 def _needs_person(electorate: Electorate) -> bool:
-    return bool(electorate.wakes or electorate.risky or _can_wait(electorate))
+    return bool(electorate.wakes or electorate.risky or electorate.measured or electorate.fixes_file)
 
 
 def _can_wait(electorate: Electorate) -> bool:
-    return electorate.measured or electorate.fixes_file
+    return electorate.measured or electorate.fixes_file or electorate.changes_queue
 
 
 def needs_owner(policy: Policy) -> bool:

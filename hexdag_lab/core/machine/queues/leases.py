@@ -1,0 +1,138 @@
+"""The rules of leases: which cases may start now, how many walkers a version has, and which cases each one gets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from heapq import merge
+from itertools import chain, islice, takewhile
+from math import ceil
+
+from ...runs.cases import Case
+from ...runs.run import RunStatus
+from ..execution.attempts import capable
+from ..execution.concurrency import is_serial
+from ..execution.leases import FULL_SECONDS, JOIN_SECONDS
+from ..state import RunState
+from .state import Walker
+from .table import graph_of, queue_of, records_of
+
+ALONE_AFTER = 2  #: lost workers, after which a case runs alone, to show whether it is the cause
+STUCK_SECONDS = 5.0  #: without any step, after which a case that has waited in place goes on without room
+
+
+def concurrency_of(state: RunState) -> int | None:
+    """Return how many cases may run at once; None if each walker has its default."""
+    specs = [state.dag.nodes[stage] for stage in graph_of(state).stages]
+    if any(is_serial(state, spec) for spec in specs):
+        return 1
+    limits = (spec.concurrency for spec in specs if spec.concurrency)
+    return queue_of(state).terms.concurrency or min(limits, default=None)
+
+
+def room(state: RunState) -> int | None:
+    """Return how many further cases may run, on all workers; None if only the walkers limit that."""
+    if state.status is not RunStatus.RUNNING or state.ending is not None:
+        return 0
+    limit = concurrency_of(state)
+    if limit is None:
+        return None
+    return max(0, limit - queue_of(state).count("running"))
+
+
+def requirements_of(state: RunState, version: int) -> frozenset[str]:
+    nodes = state.versions[version - 1].dag.nodes
+    return frozenset(name for stage in graph_of(state, version).stages for name in nodes[stage].requires)
+
+
+def walkers_of(state: RunState, version: int) -> list[Walker]:
+    return [walker for walker in queue_of(state).walkers.values() if walker.version == version]
+
+
+def _has_inputs(state: RunState, version: int) -> bool:
+    records, graph = records_of(state, version), graph_of(state, version)
+    if not graph.stages or not all(records[name].passed for name in graph.needed):
+        return False
+    return capable(state, requirements_of(state, version))
+
+
+def waiting_versions(state: RunState) -> set[int]:
+    """Return the versions with cases that only lack a walker, or room."""
+    queue = queue_of(state)
+    if state.status is not RunStatus.RUNNING:
+        return set()
+    versions = {case.version for case in map(queue.cases.__getitem__, queue.resumed) if not case.walker}
+    if queue.fresh is not None:
+        versions.add(state.version)
+    return {version for version in versions if _has_inputs(state, version)}
+
+
+def is_unloadable(state: RunState, version: int) -> bool:
+    has_failed = str(version) in queue_of(state).unloadable
+    return has_failed and not any(walker.at_once for walker in walkers_of(state, version))
+
+
+def _ready_cases(state: RunState, versions: set[int]) -> Iterator[Case]:
+    """Those that wait in place come first, because their walker may keep the others from its worker."""
+    queue = queue_of(state)
+    resumed = sorted(map(queue.cases.__getitem__, queue.resumed), key=lambda case: case.number)
+    in_place = [case for case in resumed if case.walker]
+    returned = [case for case in resumed if not case.walker and case.version in versions]
+    fresh = queue.fresh_cases() if state.version in versions else iter(())
+    return chain(in_place, merge(returned, fresh, key=lambda case: case.number))
+
+
+def next_cases(state: RunState, version: int) -> Iterator[Case]:
+    """Yield the cases of a version whose turn it is. One that cannot be loaded keeps no room from the others."""
+    free, versions = room(state), waiting_versions(state)
+    rivals = {other for other in versions if free is not None and not is_unloadable(state, other)}
+    ready = islice(_ready_cases(state, rivals | (versions & {version})), free)
+    return (case for case in ready if (case.version or state.version) == version)
+
+
+def max_walkers(state: RunState) -> int:
+    """Return how many walkers one version may have."""
+    return max(1, min(state.slots, concurrency_of(state) or state.slots))
+
+
+def is_pool_full(state: RunState, now: float) -> bool:
+    full_at = queue_of(state).full_at
+    return full_at is not None and now < full_at + FULL_SECONDS
+
+
+def _places_of(state: RunState, walker: Walker, now: float) -> int:
+    """Return its even share. Or else the first walker would take all of a few long cases."""
+    queue, peers = queue_of(state), walkers_of(state, walker.version)
+    is_late = any(not peer.at_once and now >= peer.submitted_at + JOIN_SECONDS for peer in peers)
+    sharing = sum(bool(peer.at_once) and not peer.is_closing for peer in peers)
+    if not (is_late or is_pool_full(state, now)):
+        sharing = max_walkers(state) - sum(peer.is_closing for peer in peers)
+    sharing = max(1, sharing)
+    limit = concurrency_of(state) or walker.at_once * sharing
+    return ceil(min(limit, queue.count("waiting") + queue.count("running")) / sharing)
+
+
+def _is_suspect(case: Case) -> bool:
+    return case.losses >= ALONE_AFTER
+
+
+def _may_be_stuck(state: RunState, now: float) -> bool:
+    """The cases that run may wait for a lock which a case holds that has waited in place."""
+    is_quiet = not (state.steps.running or state.ledger.open) and now >= state.at + STUCK_SECONDS
+    return is_quiet and state.status is RunStatus.RUNNING
+
+
+def cases_for(state: RunState, walker: Walker, now: float) -> list[Case]:
+    """Return the cases that a walker starts now, or goes on with."""
+    queue = queue_of(state)
+    if not walker.at_once or not queue.count("waiting"):
+        return []
+    if (decided := walker.cases & queue.resumed) and walker.running and _may_be_stuck(state, now):
+        return [queue.cases[min(decided)]]
+    if len(walker.running) == 1 and _is_suspect(queue.cases[min(walker.running)]):
+        return []
+    free = _places_of(state, walker, now) - len(walker.running)
+    own = (case for case in next_cases(state, walker.version) if case.walker in (0, walker.fence))
+    cases = [case for case in islice(own, max(0, free)) if case.walker or not walker.is_closing]
+    if cases and _is_suspect(cases[0]) and not walker.running:
+        return cases[:1]
+    return list(takewhile(lambda case: not _is_suspect(case), cases))

@@ -1,0 +1,177 @@
+"""Answers a walker's report. Outcomes always count; only the latest lease of a case may start anything."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import replace
+
+from ...runs.cases import WALKER, Case, CaseLeases, CaseState, StageEnd, WalkerReport
+from ...runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
+from ...runs.steps import StepGrant, StepIntent, Wake
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..model_calls import grants
+from ..model_calls.paced_nodes import decide_pace
+from ..state import RunState
+from ..step import Step
+from ..steps import waits
+from ..steps.announced import REPLACED, drop, is_decided
+from ..steps.reports import decide_step, record_outcomes
+from . import leases, walkers
+from .commands import drop_requests, end_case
+from .state import Walker
+from .table import graph_of, leased_case, queue_of, waiting_steps
+from .wakes import wake_walker
+
+
+def on_report(step: Step, m: ms.CallsReported) -> None:
+    """A stage's result is journaled before the first step of the next stage, which may be in the same report."""
+    submitted = queue_of(step.state).walkers.get(str(m.fence))
+    if submitted is not None and not submitted.worker:  # it has overtaken its start
+        walkers.start(step, submitted, m.worker)
+    of_cases = m.report.of_cases
+    record_outcomes(step, m.report.steps)
+    _drop_abandoned(step, m.report.steps.dropped)
+    grants.record_ends(step, m.report)
+    for end in () if of_cases is None else of_cases.ends:
+        _end_stage(step, end)
+    of_models = _decide_calls(step, m)
+    of_steps = tuple(_decide_step(step, intent, m.worker) for intent in m.report.steps.intents)
+    waits.wake_decided(step, m.report.steps.waiting)
+    leased = None if of_cases is None else _decide_cases(step, m, of_cases)
+    pace = None if m.pace is None else decide_pace(step, replace(m, node=_paced_stage(step.state, m)), m.pace)
+    step.act(ef.Answer(m.worker, WALKER, m.fence, m.number, Grants(of_models, of_steps, leased or 0, pace)))
+
+
+# -- steps
+
+
+def _drop_abandoned(step: Step, ids: tuple[str, ...]) -> None:
+    """The requests of a case that has lost its lease stay open for its next one."""
+    for entry in filter(None, map(step.state.steps.entries.get, ids)):
+        is_withdrawn = entry.state == "waiting" and leased_case(step.state, entry.intent.place) is not None
+        if is_withdrawn or entry.state in ("running", "unknown"):
+            drop(step, entry.node, [entry], "its caller no longer waits for it")
+
+
+def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
+    case = leased_case(step.state, intent.place)
+    if case is None or case.stage != intent.place.stage:
+        return StepGrant("run") if intent.kind == "read_only" else REPLACED  # an action that finishes may still read
+    return decide_step(step, case.stage, intent, worker)
+
+
+def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
+    by_stage = defaultdict[str, list[CallIntent]](list)
+    for intent in m.report.intents:
+        by_stage[_stage_of(step.state, intent)].append(intent)
+    granted = dict[str, CallGrant]()
+    for stage, intents in by_stage.items():
+        report = CallReport(tuple(intents), routes=m.report.routes)
+        source = CallSource(stage, m.fence, worker=m.worker, is_walker=True)
+        found = grants.grant_all(step, report, source, grants.limit_of(step.state))
+        if _walker_of(step.state, m) is not None:
+            grants.note_refusal(step, replace(m, node=stage, report=report), found)
+        granted.update(zip((intent.id for intent in intents), found, strict=True))
+    return tuple(granted[intent.id] for intent in m.report.intents)
+
+
+def _stage_of(state: RunState, intent: CallIntent) -> str:
+    """Calls outside of a case, as while code is loaded, are charged to the first stage."""
+    if intent.place is not None and intent.place.stage:
+        return intent.place.stage
+    return next(iter(graph_of(state).stages), WALKER)
+
+
+def _paced_stage(state: RunState, m: ms.CallsReported) -> str:
+    """Return the stage whose calls wait for the pace, or else one that is shown as paced."""
+    queued = () if m.report.pace is None else m.report.pace.queued
+    waiting = [call.source.node for call in map(state.ledger.open.get, queued) if call is not None]
+    shown = [stage for stage in graph_of(state).stages if state.nodes[stage].items.pace is not None]
+    return (*waiting, *shown, WALKER)[0]
+
+
+# -- cases
+
+
+def _walker_of(state: RunState, m: ms.CallsReported) -> Walker | None:
+    walker = queue_of(state).walkers.get(str(m.fence))
+    return walker if walker is not None and walker.worker == m.worker else None
+
+
+def _end_stage(step: Step, end: StageEnd) -> None:
+    case = queue_of(step.state).cases.get(end.key)
+    if case is None or not case.walker or (case.leases, case.stage) != (end.lease, end.stage):
+        return
+    if end.result is None:
+        end_case(step, case, "failed", failure=end.failure)
+        return
+    drop_requests(step, case, f"{end.stage} has ended without it")
+    result = replace(end.result, value=end.result.value and step.sign(end.result.value))
+    step.emit(ev.StageEnded, key=case.key, node=end.stage, version=case.version, result=result)
+    _end_if_done(step, case.key)
+
+
+def _end_if_done(step: Step, key: str) -> None:
+    case = queue_of(step.state).cases[key]
+    if not case.stage:
+        end_case(step, case, "done")
+
+
+def _decide_cases(step: Step, m: ms.CallsReported, report: WalkerReport) -> CaseLeases | None:
+    """Return None if the walker has to end."""
+    if (walker := _walker_of(step.state, m)) is None:
+        return None
+    if report.is_closing != walker.is_closing or not walker.at_once:
+        walkers.note_change(step, walker, "closing" if report.is_closing else "loaded", at_once=max(1, report.at_once))
+    _follow_waits(step, walker, report)
+    _lease(step, queue_of(step.state).walkers[str(m.fence)])
+    queue = queue_of(step.state)
+    walker = queue.walkers[str(m.fence)]
+    if not walker.cases and walker.is_closing:  # it stays in the table, or its successor would take the worker first
+        return None
+    if not walker.cases and walker.version not in leases.waiting_versions(step.state):
+        walkers.note_change(step, walker, "ended")
+        return None
+    held = map(queue.cases.__getitem__, walker.running)
+    new = sorted((case for case in held if report.held.get(case.key) != case.leases), key=lambda case: case.number)
+    gone = report.held.keys() - walker.cases.difference(case.key for case in new)
+    return CaseLeases(tuple(new), tuple(sorted(gone)))
+
+
+def _follow_waits(step: Step, walker: Walker, report: WalkerReport) -> None:
+    """Each report lists all asking cases, so one that has crossed a decision does no lasting harm."""
+    asking = frozenset(report.asking)
+    changed = (walker.running & asking) | (walker.cases - walker.running - asking)
+    moves = defaultdict[tuple[CaseState, bool], list[str]](list)
+    for key in sorted(changed | walker.cases.intersection(report.returned)):
+        case = queue_of(step.state).cases[key]
+        if report.held.get(key) != case.leases:
+            continue
+        is_returned = key in report.returned
+        if key in asking and case.state != "waiting" and _has_to_wait(step.state, case):
+            moves["asking", is_returned].append(key)
+        elif is_returned:
+            moves["waiting", True].append(key)
+        elif case.state != "running":
+            moves["running", False].append(key)
+    for (state, is_returned), keys in moves.items():
+        step.emit(ev.CasesMoved, keys=tuple(keys), state=state, returned=is_returned)
+
+
+def _has_to_wait(state: RunState, case: Case) -> bool:
+    own = [entry for entry in waiting_steps(state, case) if entry.intent.place.lease == case.leases]
+    return bool(own) and not any(is_decided(state, entry.request) for entry in own)
+
+
+def _lease(step: Step, walker: Walker) -> None:
+    cases = leases.cases_for(step.state, walker, step.at)
+    if in_place := [case for case in cases if case.walker]:
+        step.emit(ev.CasesMoved, keys=tuple(case.key for case in in_place), state="running")
+        steps = tuple(entry.id for case in in_place for entry in waiting_steps(step.state, case))
+        wake_walker(step, walker, Wake(steps))
+    if keys := tuple(case.key for case in cases if not case.walker):
+        step.emit(ev.CasesLeased, keys=keys, fence=walker.fence, version=walker.version)
+        for key in keys:  # after a retry, the only stage that it had left may be gone
+            _end_if_done(step, key)

@@ -1,0 +1,30 @@
+"""Lets cases go on that have waited for people or money."""
+
+from __future__ import annotations
+
+from ...runs.cases import WALKER
+from ...runs.steps import Wake
+from .. import effects as ef
+from .. import events as ev
+from ..step import Step
+from .state import Walker
+from .table import queue_of
+
+
+def wake_walker(step: Step, walker: Walker, content: Wake) -> None:
+    if walker.worker:
+        step.act(ef.Answer(walker.worker, WALKER, walker.fence, number=0, content=content))
+
+
+def wake_cases(step: Step, content: Wake) -> None:
+    """An asking case has given up its place. So it becomes ready, and its walker is told once there is room."""
+    for walker in queue_of(step.state).walkers.values() if content.has_resumed else ():
+        wake_walker(step, walker, Wake(has_resumed=True))
+    for id_ in content.steps:
+        queue, place = queue_of(step.state), step.state.steps.entries[id_].intent.place
+        if not place.stage or (case := queue.cases.get(place.item)) is None:
+            continue
+        if case.state == "asking":
+            step.emit(ev.CasesMoved, keys=(case.key,), state="waiting")
+        elif case.state == "running":
+            wake_walker(step, queue.walkers[str(case.walker)], Wake((id_,)))

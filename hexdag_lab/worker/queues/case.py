@@ -1,0 +1,72 @@
+"""`HeldCase`: a case on its walker. It can be stopped by itself, as a whole attempt can."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from ...core.runs.attempt import Task
+from ...core.runs.cases import Case
+from ...model_calls.tickets import Activity, WaitReason
+from ..process.withdrawal import Withdrawal
+from ..safepoint import Displaced
+from ..steps.scope import AttemptSteps, Suspend
+
+
+class HeldCase:
+    """One lease of a case. Any thread may stop it.
+
+    Attributes:
+        results: Those of its finished stages.
+        steps: Those of its current stage. `activity` is the latest pass of that.
+        job: Takes it through its stages.
+        has_left: Whether that job has ended. If the case has not, it is given back.
+    """
+
+    def __init__(self, case: Case, task: Task) -> None:
+        self.case, self.results = case, dict(case.results)
+        self.steps: CaseSteps | None = None
+        self.activity: Activity | None = None
+        self.job: asyncio.Task[None] | None = None
+        self.is_stopped = self.has_left = False
+        self.withdrawal = Withdrawal(task, free_slot=lambda: None)
+        self.withdrawal.watch(self)
+
+    @property
+    def waits_for(self) -> WaitReason:
+        return "" if self.activity is None else self.activity.wait_kind()
+
+    def waited(self) -> float:
+        return 0.0 if self.activity is None else self.activity.waited()
+
+    def stop(self, why: str) -> None:
+        """Let no further step start. A running action finishes, and so does a stage with `effects=True`."""
+        self.is_stopped = True
+        if self.activity is not None:
+            self.activity.why_ended = self.activity.why_ended or why
+        if self.steps is not None:
+            self.steps.signal = self.steps.signal or Displaced()
+        if self.steps is None or not self.steps.task.effects or self.waits_for:
+            self.withdrawal.interrupt()
+
+    def withdraw(self) -> None:
+        if self.job is not None:
+            with suppress(RuntimeError):  # the loop is closed
+                self.job.get_loop().call_soon_threadsafe(self.job.cancel)
+
+
+class CaseSteps(AttemptSteps):
+    """What the scopes of one stage of one case share. A signal ends only that case."""
+
+    held: HeldCase
+
+    def end_with(self, signal: Suspend | Displaced, why: str) -> None:
+        self.signal = self.signal or signal
+        if self.held.steps is self:  # and not a thread that an earlier stage has left behind
+            self.held.stop(why)
+
+    @contextmanager
+    def uninterrupted(self) -> Iterator[None]:
+        with super().uninterrupted(), self.held.withdrawal.postponed():
+            yield

@@ -1,0 +1,213 @@
+"""`LoadedStage`: runs one stage for any case, as if the dict of cases had only that key."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import time
+from collections.abc import Mapping
+from contextvars import ContextVar
+from copy import copy
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import Any, NamedTuple
+
+from ...core.base.errors import SchemaError
+from ...core.dag.node import TEXT_PARAMS
+from ...core.dag.wiring import MANY
+from ...core.runs.attempt import Stage
+from ...core.runs.cases import StageResult
+from ...core.runs.run import Failure, is_final, retry_delay
+from ...model_calls.attempt_calls import AttemptCalls
+from ...pickling.pickler import made_of
+from ..agent_node import Given
+from ..calls import call_condition_of_map, named_arguments
+from ..context import Note, RunContext, Say
+from ..execute import load_code, prepare_code, read_arguments
+from ..failures import failure_of
+from ..files.audit_hook import Accesses
+from ..maps.calling import ItemCaller, item_parameter, runs_on_loop
+from ..maps.identity import ContentIds
+from ..maps.outcomes import ItemOutcome, MapItem
+from ..maps.threads import Threads
+from ..process.stdout_capture import Output, printing
+from ..results import stored, values
+from ..services import Services
+from ..steps.scope import InputIds, StepScope
+from .case import CaseSteps, HeldCase
+
+
+class _Visit(NamedTuple):
+    """A case in a stage."""
+
+    steps: CaseSteps
+    arguments: dict[str, Any]
+
+
+_visit = ContextVar[_Visit]("visit")
+
+
+class _StageCaller(ItemCaller):
+    def _scope_of(self, item: MapItem, failures: int) -> StepScope:
+        scope, steps = super()._scope_of(item, failures), _visit.get().steps
+        assert scope.calls is not None
+        assert scope.calls.place is not None
+        scope.calls.place = replace(scope.calls.place, stage=steps.task.node, lease=steps.held.case.leases)
+        scope.attempt, steps.held.activity = steps, scope.calls
+        return scope
+
+
+class LoadedStage:
+    """Creating it loads the code and the shared inputs, so do that before the event loop is involved."""
+
+    def __init__(
+        self, stage: Stage, code: bytes, calls: AttemptCalls, threads: Threads, say: Say, world: Services
+    ) -> None:
+        task = stage.task
+        assert task.each is not None
+        self.name, self.each = task.node, task.each
+        self._stage, self._task, self._threads, self._say, self._world = stage, task, threads, say, world
+        loaded, params, self._classes = prepare_code(load_code(task, code, say, world), task, world)
+        self._loaded, self._ids = loaded, ContentIds()
+        self.is_async, self.is_private = runs_on_loop(loaded.fn), loaded.preview is False
+        with made_of(self._classes):
+            self._shared = read_arguments(task, params, {}, world)
+        self._steps = CaseSteps(task, calls, world.withdrawal, self._classes, None, self._log, self.is_private)
+        self._steps.notify = say
+        scope = StepScope(self._steps, calls.scope)
+        ctx = RunContext(task, world.worker, {}, None, say, partial(world.dag, task), lambda state, mark: None, scope)
+        ctx.asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
+        ctx.returns = loaded.out_model
+        self._caller = _StageCaller(
+            loaded,
+            task.each,
+            ctx,
+            arguments=lambda item: dict(_visit.get().arguments),
+            node_scope=scope,
+            on_pass=lambda item, activity: None,
+            threads=threads,
+            accesses=Accesses(own_process=False),
+            world=world,
+        )
+
+    def _log(self, text: str) -> None:
+        self._say(Note(time.time(), self.name, self._task.fence, text, attempt=1))
+
+    def _print(self, output: Output) -> None:
+        text, stream, left_out, passing = output
+        self._say(Note(time.time(), self.name, self._task.fence, text, None, 1, stream, left_out, passing))
+
+    async def run(self, held: HeldCase) -> StageResult | Failure | None:
+        """Return None if the case was stopped."""
+        began = time.perf_counter()
+        held.activity = held.steps = None
+        try:
+            with made_of(self._classes), printing(self._print):
+                result = await self._run(held)
+        except Exception as error:  # a condition is the user's code, and so is pickling
+            result = failure_of(error)
+        if isinstance(result, Failure) and self._stage.may_fail:
+            result = StageResult("skipped", failure=result)
+        if not isinstance(result, StageResult):
+            return result
+        seconds = time.perf_counter() - began - held.waited()
+        return replace(result, seconds=round(seconds, 4), is_private=self.is_private)
+
+    async def _run(self, held: HeldCase) -> StageResult | Failure | None:
+        key, source = held.case.key, self.each.source
+        arguments = {**self._shared, **self._own_arguments(held)}
+        lacks_input = any(own.param in self._stage.required and own.param not in arguments for own in self._stage.own)
+        if self._stage.is_skipped or lacks_input or not await self._is_wanted(arguments):
+            return StageResult("skipped")
+        value = None
+        if source:
+            items = arguments.pop(source)
+            if not _is_for(key, items):
+                text = f"in a queue, {self.name} goes over one case, so {source} has to be a dict with only its key"
+                raise SchemaError(f"{text} {key!r}, or an empty one; keep the keys, and loop over parts inside a stage")
+            if not items:
+                return StageResult("absent")
+            others = named_arguments(self._loaded, self._task, arguments)
+            value = arguments[item_parameter(self._loaded, self.name, source, others)] = items[key]
+        _visit.set(_Visit(self._steps_for(held), arguments))
+        item = MapItem(held.case.number, key, f"{self._ids.of(value)}.0", value, self._ids.of(key))
+        outcome = None if held.is_stopped else await self._call_with_retries(item)
+        if outcome is None:
+            return None
+        return outcome.failure if outcome.state == "failed" else self._result_of(key, outcome)
+
+    def _own_arguments(self, held: HeldCase) -> dict[str, Any]:
+        """Return new copies of the arguments that depend on the case."""
+        arguments, many = {}, {}
+        for own in self._stage.own:
+            result = StageResult("own", held.case.value) if own.up == self._stage.source else held.results[own.up]
+            if result.kind == "skipped":
+                continue
+            value = {} if result.value is None else stored.read(result.value, self._world.fetch)
+            if result.kind == "own":
+                value = {held.case.key: value}
+            if own.param == MANY:
+                many[own.up] = value
+            else:
+                arguments[str(own.param)] = value
+        if many and (collector := self._task.collector):
+            arguments[collector] = dict(sorted({**self._shared[collector], **many}.items()))
+        return arguments
+
+    async def _is_wanted(self, arguments: dict[str, Any]) -> bool:
+        if self._loaded.when is None:
+            return True
+        named = named_arguments(self._loaded, self._task, arguments)
+        answer = await self._threads.call(partial(call_condition_of_map, self._loaded, self.name, named))
+        return bool(await answer if inspect.isawaitable(answer) else answer)
+
+    def _steps_for(self, held: HeldCase) -> CaseSteps:
+        steps = held.steps = copy(self._steps)
+        steps.held, steps.waiting_threads = held, set()
+        steps.secrets = self._steps.secrets  # the environment is searched only once
+        steps.read_input_ids = partial(self._input_ids, held)
+        return steps
+
+    async def _call_with_retries(self, item: MapItem) -> ItemOutcome | None:
+        failures = 0
+        while True:
+            outcome = await self._caller.call(item, failures)
+            if outcome is None or outcome.failure is None:
+                return outcome
+            if failures >= self.each.retries or is_final(outcome.failure, self.each.retry_on):
+                return await self._caller.rescue(item, failures, outcome)
+            failures += 1
+            await asyncio.sleep(retry_delay(outcome.failure, self.each.backoff, failures))
+
+    def _result_of(self, key: str, outcome: ItemOutcome) -> StageResult:
+        keep = values.encode if self._world.keep is None else partial(stored.keep, put=self._world.keep)
+        value = outcome.value
+        if self.each.source:
+            return StageResult("own", keep(value), failure=outcome.failure)
+        if type(value) is not dict or not _is_for(key, value):
+            return StageResult("whole", keep(value), failure=outcome.failure)
+        if not value:
+            return StageResult("absent", failure=outcome.failure)
+        return StageResult("own", keep(value[key]), failure=outcome.failure)
+
+    # -- the ids that an ordinary map would give its inputs
+
+    def _ids_of(self, arguments: Mapping[str, Any]) -> dict[str, str]:
+        return {name: self._ids.of(value) for name, value in arguments.items() if name != self.each.source}
+
+    @cached_property
+    def _shared_ids(self) -> tuple[dict[str, str], str]:
+        params = {name: value for name, value in self._task.params.items() if name not in TEXT_PARAMS}
+        of_params = self._ids_of(self._loaded.values(params, self._classes))
+        return self._ids_of(read_arguments(self._task, {}, {}, self._world)), self._ids.of(sorted(of_params.items()))
+
+    def _input_ids(self, held: HeldCase) -> InputIds:
+        with made_of(self._classes):
+            of_inputs, of_params = self._shared_ids
+            if any(own.param != self.each.source for own in self._stage.own):
+                of_inputs = of_inputs | self._ids_of(self._own_arguments(held))
+        return InputIds(self._ids.of(sorted(of_inputs.items())), of_params)
+
+
+def _is_for(key: str, items: object) -> bool:
+    return isinstance(items, Mapping) and items.keys() <= {key}

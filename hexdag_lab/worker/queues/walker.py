@@ -1,0 +1,249 @@
+"""`walk`: the task that takes leased cases through the stages of one version, until the lab has no more for it.
+
+A walker may live for days. So it counts as waiting from its start: other tasks of its queue run beside it, and any
+other task that needs its worker makes it close.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+
+from ...core.base.frozen import FrozenDict
+from ...core.machine import messages as ms
+from ...core.runs.attempt import Task
+from ...core.runs.cases import CaseLeases, StageEnd, WalkerReport
+from ...core.runs.run import Failure
+from ...core.runs.shards import MAX_ASKING, ItemLease
+from ...core.runs.steps import Wake
+from ...model_calls.attempt_calls import AttemptCalls
+from ..context import Say
+from ..execute import NOTHING, AttemptOutcome, call_in_time
+from ..failures import failure_of
+from ..maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
+from ..maps.threads import Threads
+from ..node_calls import calls_of, recording_loading, recording_steps
+from ..safepoint import Displaced
+from ..services import Services
+from ..steps.scope import AttemptSteps, StepScope, Suspend
+from .case import HeldCase
+from .stage import LoadedStage
+
+POLL_INTERVAL = 1.0  #: seconds between two questions whether there are cases, because a `Wake` can be lost
+MIN_TURN = 1.0  #: seconds for which it takes cases before it closes, so that two queues on one worker both get on
+
+
+def walk(task: Task, say: Say, world: Services) -> AttemptOutcome:
+    """Like `execute`, it never raises."""
+    say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    try:
+        _load_and_walk(task, say, world)
+    except BaseException as error:  # loading runs the user's code
+        is_withdrawn = world.withdrawal is not None and world.withdrawal.is_requested
+        if not (is_withdrawn or isinstance(error, Suspend | Displaced)):
+            say(ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), world.worker))
+            return NOTHING
+    say(ms.Suspended(time.time(), task.node, task.fence, 0.0, "", None))
+    return NOTHING
+
+
+def _load_and_walk(task: Task, say: Say, world: Services) -> None:
+    if world.threads is not None:
+        world.threads.find_libraries()
+    calls, threads = calls_of(task, say, world, is_private=True), Threads()
+    with recording_loading(calls, world):
+        codes = zip(task.stages, task.stage_codes, strict=True)
+        stages = [LoadedStage(stage, code, calls, threads, say, world) for stage, code in codes]
+    calls.is_private = False
+    calls.private_stages = frozenset(stage.name for stage in stages if stage.is_private)
+    calls.may_have_acted = True  # so a case waits for money in place
+    steps = AttemptSteps(task, calls, world.withdrawal, {}, None, calls.link.complain, is_private=False)
+    walker = CaseWalker(task, stages, calls)
+    seat = world.seat
+    try:
+        if seat is not None and seat.slots is not None:
+            seat.slots.note_idle(seat, walker)
+        with recording_steps(StepScope(steps, calls.scope), world):
+            call_in_time(task, lambda running: running.result(walker.run(), of_map=True), world)
+    finally:
+        threads.close()
+        if seat is not None and seat.slots is not None:
+            seat.is_async = False
+            seat.slots.note_busy(seat)  # or its successor would get the slot before those that wait for it
+
+
+class CaseWalker:
+    """Runs cases on an event loop. The attempt's reporting thread takes its news, and brings it further cases."""
+
+    def __init__(self, task: Task, stages: list[LoadedStage], calls: AttemptCalls) -> None:
+        self._task, self._stages, self._calls = task, stages, calls
+        self._at_once = ASYNC_AT_ONCE if any(stage.is_async for stage in stages) else OTHERS_AT_ONCE
+        if task.requires:  # as in a map, they would all use one GPU
+            self._at_once = 1
+        self._held: dict[str, HeldCase] = {}  # only the reporting thread changes it
+        self._jobs = set[asyncio.Task[None]]()
+        self._ends: list[StageEnd] = []
+        self._asking: tuple[str, ...] = ()
+        self._has_news = True
+        self._is_needed_elsewhere = self._is_over = False
+        self._first_lease_at: float | None = None
+        self._error: BaseException | None = None
+        self._lock = threading.Lock()
+
+    # -- on the loop
+
+    async def run(self) -> None:
+        self._loop, self._leased = asyncio.get_running_loop(), asyncio.Queue[HeldCase | None]()
+        calls = self._calls
+        calls.of_map = calls.waits.of_map = self
+        polling = asyncio.create_task(self._poll())
+        try:
+            while (held := await self._leased.get()) is not None:
+                held.job = asyncio.create_task(self._walk(held))
+                held.job.add_done_callback(partial(self._note_end, held))
+                self._jobs.add(held.job)
+                await asyncio.sleep(0)  # or all cases would send their requests at the same moment
+        finally:
+            polling.cancel()
+            self._is_over = True
+            calls.stop("its walker has ended")
+            for held in list(self._held.values()):
+                held.stop("its walker has ended")
+            await asyncio.gather(*self._jobs, return_exceptions=True)
+            calls.of_map = calls.waits.of_map = None
+        if self._error is not None:
+            raise self._error
+
+    async def _poll(self) -> None:
+        while True:
+            self._request_report()
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def _walk(self, held: HeldCase) -> None:
+        case = held.case
+        for stage in self._stages:
+            if stage.name in held.results:
+                continue
+            if stage.each.is_costly:  # it has no grant to wait for, and must not act on a result that a kill loses
+                await self._wait_until_saved()
+            result = None if held.is_stopped else case.failure or await stage.run(held)
+            if result is None or self._calls.waits.why_stopped:
+                return
+            if isinstance(result, Failure):
+                self._request_report(StageEnd(case.key, case.leases, stage.name, failure=result))
+                return
+            held.results[stage.name] = result
+            self._request_report(StageEnd(case.key, case.leases, stage.name, result))
+            if stage.each.is_costly:
+                await self._wait_until_saved()
+
+    async def _wait_until_saved(self) -> None:
+        self._calls.put(saved := Future[None]())
+        await asyncio.shield(asyncio.wrap_future(saved))
+
+    def _note_end(self, held: HeldCase, job: asyncio.Task[None]) -> None:
+        self._jobs.discard(job)
+        held.withdrawal.end()
+        held.has_left = True
+        if not job.cancelled() and (error := job.exception()) is not None and not held.is_stopped:
+            self.fail(error)
+
+    # -- on any thread
+
+    def _request_report(self, *ends: StageEnd) -> None:
+        with self._lock:
+            self._ends += ends
+            self._has_news = True
+        self._calls.wake()
+
+    def _call_soon(self, function: Callable[[], None]) -> None:
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(function)
+
+    def _waiting_in_actions(self) -> set[str]:
+        """To give up such a wait would leave the action half done."""
+        activities = (ticket.activity for ticket in list(self._calls.waits.parked.values()))
+        return {each.place.item for each in activities if each.is_in_action and each.place is not None}
+
+    def why_keeps_slot(self) -> str:
+        if self._waiting_in_actions():
+            return f"a case of queue {self._task.run} waits inside an action, and keeps its slot"
+        return ""
+
+    def give_up(self, why: str) -> bool:
+        """Finish the cases that run, give back those that wait, and end."""
+        self._is_needed_elsewhere = True
+        self._request_report()
+        return True
+
+    def fail(self, error: BaseException) -> None:
+        self._error = error
+        self._end()
+
+    def _end(self) -> None:
+        self._is_over = True
+        self._call_soon(partial(self._leased.put_nowait, None))
+
+    # -- on the reporting thread
+
+    def is_idle(self) -> bool:
+        """The lab follows the waits of each case instead. This is called whenever those may have changed."""
+        if not self._is_over and self._waiting_for("people") != self._asking:
+            self._calls.wake()
+        return False
+
+    def note_resumed(self) -> None:
+        self._has_news = True
+
+    def _waiting_for(self, reason: str) -> tuple[str, ...]:
+        idle = self._calls.waits.idle
+        return tuple(key for key, held in self._held.items() if held.activity and idle.get(held.activity) == reason)
+
+    def take_report(self) -> WalkerReport | None:
+        asking = self._waiting_for("people")
+        left = [key for key, held in self._held.items() if held.has_left]  # before the ends, which then have theirs
+        with self._lock:
+            if self._is_over or not (self._has_news or left or asking != self._asking):
+                return None
+            ends, self._ends, self._has_news = self._ends, [], False
+        self._asking = asking
+        is_closing = self._is_closing()
+        waiting = (*asking, *self._waiting_for("money")) if is_closing else asking[:-MAX_ASKING]
+        staying = self._waiting_in_actions() if waiting else set()
+        return WalkerReport(
+            held=FrozenDict({key: held.case.leases for key, held in self._held.items()}),
+            ends=tuple(ends),
+            asking=asking,
+            returned=(*left, *(key for key in waiting if key not in staying)),
+            at_once=self._at_once,
+            is_closing=is_closing,
+        )
+
+    def _is_closing(self) -> bool:
+        if self._calls.waits.why_stopped:
+            return True
+        has_had_turn = self._first_lease_at is not None and time.monotonic() >= self._first_lease_at + MIN_TURN
+        return self._is_needed_elsewhere and has_had_turn and not self.why_keeps_slot()
+
+    def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
+        if not isinstance(allowed, CaseLeases):
+            self._end()
+            return
+        self._first_lease_at = self._first_lease_at or time.monotonic()
+        for held in map(self._held.pop, allowed.gone):
+            if not held.has_left and any(stage.name not in held.results for stage in self._stages):
+                self._stop(held)
+        for case in allowed.new:
+            held = self._held[case.key] = HeldCase(case, self._task)
+            self._call_soon(partial(self._leased.put_nowait, held))
+
+    def _stop(self, held: HeldCase) -> None:
+        held.stop("its case was cancelled, or goes on elsewhere")
+        # An action is never interrupted, so the steps that wait inside it have to hear of this from the lab.
+        parked = self._calls.waits.parked.values()
+        self._calls.put(Wake(tuple(ticket.id for ticket in parked if ticket.activity.root is held.activity)))
