@@ -420,7 +420,8 @@ class RunContext:
         Args:
             why: The reason that screens show.
         """
-        self._refuse_in_item("skip", "return None for the item, or skip the whole node with when=")
+        if self.task.each is not None and self.task.each.source:  # a plain stage of a queue has none
+            self._refuse_in_item("skip", "return None for the item, or skip the whole node with when=")
         raise Skip(_text(why)[:MAX_MESSAGE] or "it skipped itself")
 
     def checkpoint(self, state: Any = UNCHANGED) -> None:

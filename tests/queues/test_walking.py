@@ -144,3 +144,21 @@ def test_a_cancelled_case_finishes_its_action_and_loses_its_request(lab, book):
     assert [action.state for action in desk.cases["acts"].actions] == ["done"]
     assert lines(book, "refund") == ["refund next 1"]
     assert not desk.state.open
+
+
+def test_a_plain_stage_may_skip_a_case_but_not_rename_it(lab, book):
+    def chosen(tickets):
+        if "A" in tickets:
+            hx.context().skip("not ours")
+        return {"other": 1}
+
+    @hx.node(each="chosen")
+    def solve(ticket, book):
+        write(book, "solved")
+
+    desk = open_desk(lab, book, chosen, solve, source="tickets")
+    desk.add({"A": 1, "B": 1})
+    settle(desk)
+    assert states(desk) == {"A": "done", "B": "failed"}
+    assert "only its key 'B'" in desk.cases["B"].error
+    assert not lines(book)

@@ -70,6 +70,6 @@ def request_of(desk: hx.Queue, key: str):
 
 
 def change_to(desk: hx.Queue, *nodes) -> None:
-    proposal = desk.propose(ME, hx.Changeset.between(desk.dag, hx.Dag.of(*nodes)))
+    proposal = desk.propose(hx.Changeset.between(desk.dag, hx.Dag.of(*nodes)), by=ME)
     proposal.vote(ME, "approve")
-    assert proposal.wait(PATIENCE).state == "APPLIED"
+    assert proposal.wait(PATIENCE) == "APPLIED"

@@ -5,11 +5,13 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from operator import is_
+from typing import Any, ParamSpec, TypeVar, TypeVarTuple
 
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+Ts = TypeVarTuple("Ts")
 Row = TypeVar("Row", bound=tuple[Any, ...])
 
 
@@ -47,6 +49,21 @@ def last_answer(fn: Callable[[T], R]) -> Callable[[T], R]:
                 return answer
         answer = fn(value)
         last[:] = [(value, answer)]
+        return answer
+
+    return ask
+
+
+def last_answer_to_all(fn: Callable[[*Ts], R]) -> Callable[[*Ts], R]:
+    """Like `last_answer`, for several arguments."""
+    last: list[tuple[tuple[*Ts], R]] = []
+
+    def ask(*values: *Ts) -> R:
+        for known, answer in last:
+            if all(map(is_, known, values)):
+                return answer
+        answer = fn(*values)
+        last[:] = [(values, answer)]
         return answer
 
     return ask

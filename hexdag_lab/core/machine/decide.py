@@ -30,6 +30,7 @@ from .questions import questions
 from .questions.questions import unanswered
 from .queues import commands, walkers
 from .queues import reports as case_reports
+from .queues.table import is_stage
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
@@ -213,6 +214,9 @@ def _resume(step: Step, m: ms.Resume) -> None:
 
 def _stop_node(step: Step, m: ms.StopNode) -> None:
     refused = proposals.may_steer(step.state, m.by)
+    if refused is None and is_stage(step.state, m.node):
+        text = f"{m.node} is a stage of a queue, and cannot be stopped by itself"
+        refused = Refused(text, rule="queue", fix="pause the queue, or cancel some of its cases")
     rec = step.state.nodes.get(m.node)
     if refused is None and rec is not None and rec.state not in SETTLED:
         step.emit(ev.SpendingHeld, node=m.node, version=step.state.version, by=m.by)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ..base.frozen import FrozenDict
 from ..base.persistent.heap import Heap
 from ..base.persistent.overlay import Overlay
-from ..base.speedups import last_answer, wide
+from ..base.speedups import last_answer, last_answer_to_all, wide
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
@@ -160,6 +160,7 @@ class RunState(NamedTuple):
     discussion   its goal, and what agents were asked and have answered
     dry_run      makes this a run that only lists its actions
     queue        makes this a queue, and has its cases
+    timed        the open proposals that may have a deadline; a thousand calls of tools may wait without one
     """
 
     run: str = ""
@@ -228,6 +229,7 @@ class RunState(NamedTuple):
     discussion: Discussion = Discussion()
     dry_run: DryRun | None = None
     queue: QueueState | None = None
+    timed: frozenset[str] = frozenset()
 
     @property
     def started(self) -> bool:
@@ -298,13 +300,11 @@ class RunState(NamedTuple):
 
     def open_questions(self) -> Iterator[Question]:
         """Questions that a node waits for, the first first."""
-        ids = set(self.steps.waits.values())
-        for id_, names in self.waiters.items():
-            records = filter(None, map(self.nodes.get, names))
-            if any(rec.state is NodeState.SUSPENDED and rec.waits_for == id_ for rec in records):
-                ids.add(id_)
-        asked = filter(None, map(self.questions.get, ids))
-        return iter(sorted((question for question in asked if not question.by), key=lambda question: question.number))
+        return iter(self._asked().questions)
+
+    def _asked(self) -> _OpenQuestions:
+        nodes = self.nodes if self.waiters else None
+        return _open_questions(self.questions, self.steps.waits, self.waiters, nodes)
 
     def undecided(self, hold: AgentHold) -> list[Proposal]:
         """The proposals whose decision a hold waits for."""
@@ -333,13 +333,13 @@ class RunState(NamedTuple):
         if self.study is not None:
             return None if self.study.ended else self.study.deadline
         times = [*self.dues.values(), *(moving.due for moving in self.moves.values())]
-        times += [question.due for question in self.open_questions() if question.due is not None]
+        times += self._asked().dues
         if self.queue is not None:
             times += [failed.due for failed in self.queue.unloadable.values() if failed.due is not None]
         times += [due for due in map(self.due_of, self.holds) if due is not None]
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)
-        for proposal in map(self.proposals.__getitem__, self.open):
+        for proposal in map(self.proposals.__getitem__, self.timed):
             if proposal.state is ProposalState.OPEN and proposal.electorate is not None:
                 times += self._deadline(proposal, proposal.electorate)
         return min(times, default=None)
@@ -378,6 +378,29 @@ class RunState(NamedTuple):
         """The time, money and nodes that it has used."""
         seconds = self.ran + (max(0.0, at - self.since) if self.since is not None else 0.0)
         return Budget(seconds, self.paid, self.begun)
+
+
+class _OpenQuestions(NamedTuple):
+    questions: list[Question]
+    dues: list[float]
+
+
+@last_answer_to_all  # each new state is asked, and a thousand cases may wait
+def _open_questions(
+    questions: Overlay[Question],
+    waits: FrozenDict[str],
+    waiters: FrozenDict[tuple[str, ...]],
+    nodes: Overlay[NodeRecord] | None,
+) -> _OpenQuestions:
+    ids = set(waits.values())
+    for id_, names in waiters.items():
+        assert nodes is not None
+        records = filter(None, map(nodes.get, names))
+        if any(rec.state is NodeState.SUSPENDED and rec.waits_for == id_ for rec in records):
+            ids.add(id_)
+    asked = filter(None, map(questions.get, ids))
+    found = sorted((question for question in asked if not question.by), key=lambda question: question.number)
+    return _OpenQuestions(found, [question.due for question in found if question.due is not None])
 
 
 @last_answer

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from copy import copy
 from dataclasses import replace
@@ -22,11 +22,11 @@ from ...model_calls.attempt_calls import AttemptCalls
 from ...pickling.pickler import made_of
 from ..agent_node import Given
 from ..calls import call_condition_of_map, named_arguments
-from ..context import Note, RunContext, Say
+from ..context import Note, RunContext, Say, Skip
 from ..execute import load_code, prepare_code, read_arguments
 from ..failures import failure_of
 from ..files.audit_hook import Accesses
-from ..maps.calling import ItemCaller, item_parameter, runs_on_loop
+from ..maps.calling import ItemCaller, WaitClock, item_parameter, runs_on_loop
 from ..maps.identity import ContentIds
 from ..maps.outcomes import ItemOutcome, MapItem
 from ..maps.threads import Threads
@@ -42,6 +42,7 @@ class _Visit(NamedTuple):
 
     steps: CaseSteps
     arguments: dict[str, Any]
+    skips: list[Skip]
 
 
 _visit = ContextVar[_Visit]("visit")
@@ -55,6 +56,13 @@ class _StageCaller(ItemCaller):
         scope.calls.place = replace(scope.calls.place, stage=steps.task.node, lease=steps.held.case.leases)
         scope.attempt, steps.held.activity = steps, scope.calls
         return scope
+
+    async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
+        try:
+            return await super()._result(call, on_loop, waited)
+        except Skip as skip:
+            _visit.get().skips.append(skip)
+            raise
 
 
 class LoadedStage:
@@ -129,11 +137,13 @@ class LoadedStage:
                 return StageResult("absent")
             others = named_arguments(self._loaded, self._task, arguments)
             value = arguments[item_parameter(self._loaded, self.name, source, others)] = items[key]
-        _visit.set(_Visit(self._steps_for(held), arguments))
+        _visit.set(_Visit(self._steps_for(held), arguments, []))
         item = MapItem(held.case.number, key, f"{self._ids.of(value)}.0", value, self._ids.of(key))
         outcome = None if held.is_stopped else await self._call_with_retries(item)
         if outcome is None:
             return None
+        if _visit.get().skips:
+            return StageResult("skipped")
         return outcome.failure if outcome.state == "failed" else self._result_of(key, outcome)
 
     def _own_arguments(self, held: HeldCase) -> dict[str, Any]:
@@ -172,7 +182,7 @@ class LoadedStage:
         failures = 0
         while True:
             outcome = await self._caller.call(item, failures)
-            if outcome is None or outcome.failure is None:
+            if outcome is None or outcome.failure is None or _visit.get().skips:
                 return outcome
             if failures >= self.each.retries or is_final(outcome.failure, self.each.retry_on):
                 return await self._caller.rescue(item, failures, outcome)

@@ -22,6 +22,7 @@ from ...core.runs.run import Failure
 from ...core.runs.shards import MAX_ASKING, ItemLease
 from ...core.runs.steps import Wake
 from ...model_calls.attempt_calls import AttemptCalls
+from ...model_calls.tickets import Activity, WaitReason
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, call_in_time
 from ..failures import failure_of
@@ -35,6 +36,7 @@ from .case import HeldCase
 from .stage import LoadedStage
 
 POLL_INTERVAL = 1.0  #: seconds between two questions whether there are cases, because a `Wake` can be lost
+GATHER = 0.003  #: seconds for which the end of a stage waits for other news
 MIN_TURN = 1.0  #: seconds for which it takes cases before it closes, so that two queues on one worker both get on
 
 
@@ -88,7 +90,7 @@ class CaseWalker:
         self._held: dict[str, HeldCase] = {}  # only the reporting thread changes it
         self._jobs = set[asyncio.Task[None]]()
         self._ends: list[StageEnd] = []
-        self._asking: tuple[str, ...] = ()
+        self._idle: dict[Activity, WaitReason] = {}
         self._has_news = True
         self._is_needed_elsewhere = self._is_over = False
         self._first_lease_at: float | None = None
@@ -135,12 +137,20 @@ class CaseWalker:
             if result is None or self._calls.waits.why_stopped:
                 return
             if isinstance(result, Failure):
-                self._request_report(StageEnd(case.key, case.leases, stage.name, failure=result))
+                self._report_end(StageEnd(case.key, case.leases, stage.name, failure=result))
                 return
             held.results[stage.name] = result
-            self._request_report(StageEnd(case.key, case.leases, stage.name, result))
+            self._report_end(StageEnd(case.key, case.leases, stage.name, result))
             if stage.each.is_costly:
                 await self._wait_until_saved()
+
+    def _report_end(self, end: StageEnd) -> None:
+        """The first step of the next stage usually comes soon enough to share the report."""
+        with self._lock:
+            if not self._ends:
+                self._loop.call_later(GATHER, self._calls.wake)
+            self._ends.append(end)
+            self._has_news = True
 
     async def _wait_until_saved(self) -> None:
         self._calls.put(saved := Future[None]())
@@ -155,9 +165,8 @@ class CaseWalker:
 
     # -- on any thread
 
-    def _request_report(self, *ends: StageEnd) -> None:
+    def _request_report(self) -> None:
         with self._lock:
-            self._ends += ends
             self._has_news = True
         self._calls.wake()
 
@@ -193,25 +202,25 @@ class CaseWalker:
 
     def is_idle(self) -> bool:
         """The lab follows the waits of each case instead. This is called whenever those may have changed."""
-        if not self._is_over and self._waiting_for("people") != self._asking:
-            self._calls.wake()
+        if self._calls.waits.idle != self._idle:
+            self._idle = self._calls.waits.idle
+            self._request_report()
         return False
 
     def note_resumed(self) -> None:
         self._has_news = True
 
-    def _waiting_for(self, reason: str) -> tuple[str, ...]:
+    def _waiting_for(self, reason: WaitReason) -> tuple[str, ...]:
         idle = self._calls.waits.idle
         return tuple(key for key, held in self._held.items() if held.activity and idle.get(held.activity) == reason)
 
     def take_report(self) -> WalkerReport | None:
-        asking = self._waiting_for("people")
         left = [key for key, held in self._held.items() if held.has_left]  # before the ends, which then have theirs
         with self._lock:
-            if self._is_over or not (self._has_news or left or asking != self._asking):
+            if self._is_over or not (self._has_news or left):
                 return None
             ends, self._ends, self._has_news = self._ends, [], False
-        self._asking = asking
+        asking = self._waiting_for("people")
         is_closing = self._is_closing()
         waiting = (*asking, *self._waiting_for("money")) if is_closing else asking[:-MAX_ASKING]
         staying = self._waiting_in_actions() if waiting else set()

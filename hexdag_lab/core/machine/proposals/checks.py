@@ -5,7 +5,7 @@ Each failed check names the node, the rule and the fix. Nothing is decided here.
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from fractions import Fraction
 
 from ...dag.catalog import has_plain_params, key_of, least_cost
@@ -23,7 +23,7 @@ from ...votes.ballot import Choice
 from ..budget.limits import changed, counts_dollars, wanted
 from ..execution.attempts import NOTHING, capable, cut_off
 from ..queues.graph_rules import graph_problem
-from ..queues.table import queue_of
+from ..queues.table import graph_of, queue_of
 from ..state import RunState
 from .impact import effect_now, effect_of, gains
 
@@ -47,6 +47,9 @@ def examine(
     checks += _agents(state, rebased)
     if state.queue is not None:
         checks += _of_queue(state, rebased)
+        stages = {*graph_of(state).stages, *split_graph(rebased.target, state.queue.terms.source).stages}
+        start, cancel = (tuple(name for name in names if name not in stages) for names in (made.start, made.cancel))
+        made = replace(made, start=start, cancel=cancel)  # a change neither starts nor ends a case
     if voted is None:
         effect = effect_of(state, rebased, made, seed, at)
     else:

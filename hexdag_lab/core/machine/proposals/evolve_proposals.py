@@ -10,6 +10,7 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...proposals.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
+from ...votes.policies.people import deadline_of
 from ...votes.policies.tool_vote import ToolVote
 from ...votes.signed import Proof
 from .. import events as ev
@@ -30,6 +31,9 @@ def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     elif numbered := _NUMBERED.fullmatch(proposal.id):
         own = (*state.numbered.get(numbered[1], ()), (int(numbered[2]), proposal.id))
         state = state._replace(numbered=state.numbered.set(numbered[1], own))
+    electorate = proposal.electorate
+    if proposal.call is None or electorate is None or deadline_of(state.policy_for(proposal), electorate) is not None:
+        state = state._replace(timed=state.timed | {proposal.id})
     return state._replace(
         proposals=state.proposals.set(proposal.id, proposal), open=tuple(sorted((*state.open, proposal.id)))
     )
@@ -56,7 +60,7 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
         state = _with_proposal(state, e.proposal, **changes)
         if to in TERMINAL:
             state = state._replace(open=tuple(id_ for id_ in state.open if id_ != e.proposal))
-            state = _with_credit(state, e.proposal, e.at)
+            state = _with_credit(state._replace(timed=state.timed - {e.proposal}), e.proposal, e.at)
         return state
 
     return move

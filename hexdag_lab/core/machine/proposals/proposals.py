@@ -571,6 +571,6 @@ def withdraw(step: Step, m: ms.Withdraw) -> None:
 
 def deadlines(step: Step) -> None:
     """Decide the proposals whose deadline has passed."""
-    for id_ in step.state.open:
-        if id_ in step.state.open:
+    for id_ in sorted(step.state.timed):
+        if id_ in step.state.timed:
             settle(step, id_)

@@ -31,6 +31,7 @@ from ..evolve import evolve, replayed
 from ..execution.attempts import task_of
 from ..execution.lost_results import lost
 from ..proposals import signatures
+from ..queues.table import is_stage
 from ..state import RunState
 from ..step import Step
 from .record import WHOLE_PROPOSAL, TrialPlan
@@ -53,6 +54,10 @@ def try_out(step: Step, m: ms.TryOut) -> None:
     change = state.proposals[id_].changeset if plan.changeset is None else plan.changeset
     then = _applied(state, id_, plan)
     names = () if then is None else tuple(name for name in plan.nodes or change.new_specs if _can_run(then, name))
+    if stages := [name for name in names if then is not None and is_stage(then, name)]:
+        text = f"try_out is not available for {stages[0]}, a stage of the queue {state.run}"
+        fix = "give some cases to a dry run, as in lab.start(dag, inputs=…, dry_run=True)"
+        return step.reply(Refused(text, rule="queue", fix=fix))
     if then is None or not any(_is_ready(then, name) for name in names):
         text = f"no node of {id_} can run now: an input is not ready, or it is a clean-up node or holds a lease"
         return step.reply(Refused(text, rule="nothing-to-try", fix="try it when its upstreams have finished"))
