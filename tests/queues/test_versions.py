@@ -199,3 +199,24 @@ def test_a_change_of_a_stage_starts_nothing_and_cannot_be_tried_out(lab, book):
     assert not proposal.effect.start
     with pytest.raises(hx.Refused, match="dry run"):
         proposal.try_out(ME)
+
+
+def test_a_class_that_has_changed_does_not_reach_a_case_that_waits_in_place(lab, book):
+    class Rules:
+        tone = "old"
+
+    @hx.node(each="tickets")
+    def solve(ticket, book):
+        refund(book, hx.context().item, ticket)
+        return Rules.tone
+
+    desk = open_desk(lab, book, solve)
+    desk.add({"A": 500})
+    settle(desk)
+    Rules.tone = "new"
+    change_to(desk, solve)
+    desk.add({"B": 1})
+    settle(desk)
+    request_of(desk, "A").vote(ME, "approve")
+    desk.wait(PATIENCE)
+    assert [case.results["solve"] for case in desk.cases.values()] == ["old", "new"]

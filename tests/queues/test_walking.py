@@ -6,6 +6,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.invariants import violations
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, in_turn
 from tests.queues.walking import (
     ME,
     PATIENCE,
@@ -162,3 +163,21 @@ def test_a_plain_stage_may_skip_a_case_but_not_rename_it(lab, book):
     assert states(desk) == {"A": "done", "B": "failed"}
     assert "only its key 'B'" in desk.cases["B"].error
     assert not lines(book)
+
+
+def test_the_calls_of_cases_are_paced_and_priced(lab, book):
+    with ScriptedEndpoint(in_turn("first", Misbehaviour(429, retry_after=0.1), "later")) as model:
+        url = model.url
+
+        @hx.node(each="tickets")
+        def solve(ticket, book):
+            import httpx
+
+            request = {"model": "gpt-4o", "messages": [{"role": "user", "content": ticket}]}
+            return httpx.post(f"{url}/chat/completions", json=request, timeout=60).status_code
+
+        desk = open_desk(lab, book, solve, concurrency=1)
+        desk.add({"A": "where is my parcel?", "B": "it is broken"})
+        desk.wait(PATIENCE)
+    assert [case.results["solve"] for case in desk.cases.values()] == [200, 200]
+    assert sum(case.cost for case in desk.state.queue.cases.values()) == desk.state.paid > 0

@@ -25,7 +25,8 @@ class HeldCase:
     """
 
     def __init__(self, case: Case, task: Task) -> None:
-        self.case, self.results = case, dict(case.results)
+        self.case = case
+        self.results = dict(case.results)
         self.steps: CaseSteps | None = None
         self.activity: Activity | None = None
         self.job: asyncio.Task[None] | None = None

@@ -50,7 +50,8 @@ _visit = ContextVar[_Visit]("visit")
 
 class _StageCaller(ItemCaller):
     def _scope_of(self, item: MapItem, failures: int) -> StepScope:
-        scope, steps = super()._scope_of(item, failures), _visit.get().steps
+        scope = super()._scope_of(item, failures)
+        steps = _visit.get().steps
         assert scope.calls is not None
         assert scope.calls.place is not None
         scope.calls.place = replace(scope.calls.place, stage=steps.task.node, lease=steps.held.case.leases)
@@ -76,8 +77,10 @@ class LoadedStage:
         self.name, self.each = task.node, task.each
         self._stage, self._task, self._threads, self._say, self._world = stage, task, threads, say, world
         loaded, params, self._classes = prepare_code(load_code(task, code, say, world), task, world)
-        self._loaded, self._ids = loaded, ContentIds()
-        self.is_async, self.is_private = runs_on_loop(loaded.fn), loaded.preview is False
+        self._loaded = loaded
+        self._ids = ContentIds()
+        self.is_async = runs_on_loop(loaded.fn)
+        self.is_private = loaded.preview is False
         with made_of(self._classes):
             self._shared = read_arguments(task, params, {}, world)
         self._steps = CaseSteps(task, calls, world.withdrawal, self._classes, None, self._log, self.is_private)
@@ -173,7 +176,8 @@ class LoadedStage:
 
     def _steps_for(self, held: HeldCase) -> CaseSteps:
         steps = held.steps = copy(self._steps)
-        steps.held, steps.waiting_threads = held, set()
+        steps.held = held
+        steps.waiting_threads = set()
         steps.secrets = self._steps.secrets  # the environment is searched only once
         steps.read_input_ids = partial(self._input_ids, held)
         return steps

@@ -57,7 +57,8 @@ def walk(task: Task, say: Say, world: Services) -> AttemptOutcome:
 def _load_and_walk(task: Task, say: Say, world: Services) -> None:
     if world.threads is not None:
         world.threads.find_libraries()
-    calls, threads = calls_of(task, say, world, is_private=True), Threads()
+    calls = calls_of(task, say, world, is_private=True)
+    threads = Threads()
     with recording_loading(calls, world):
         codes = zip(task.stages, task.stage_codes, strict=True)
         stages = [LoadedStage(stage, code, calls, threads, say, world) for stage, code in codes]
@@ -100,7 +101,8 @@ class CaseWalker:
     # -- on the loop
 
     async def run(self) -> None:
-        self._loop, self._leased = asyncio.get_running_loop(), asyncio.Queue[HeldCase | None]()
+        self._loop = asyncio.get_running_loop()
+        self._leased = asyncio.Queue[HeldCase | None]()
         calls = self._calls
         calls.of_map = calls.waits.of_map = self
         polling = asyncio.create_task(self._poll())

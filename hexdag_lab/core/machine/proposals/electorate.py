@@ -52,7 +52,8 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
 
 def _for_queue(state: RunState, proposal: Proposal, electorate: Electorate) -> Electorate:
     """A cell that runs again must not reach real cases unseen. A revert or a rerun brings nothing new."""
-    electorate, change = replace(electorate, changes_queue=True), proposal.changeset
+    electorate = replace(electorate, changes_queue=True)
+    change = proposal.changeset
     is_rerun = not (change.nodes or change.edges or change.inputs or any(change.results.values()))
     if proposal.by != state.owner or not needs_owner(state.policy) or is_rerun or _is_revert(state, proposal):
         return electorate

@@ -22,7 +22,8 @@ def actions_of(state: RunState, case: Case) -> list[StepEntry]:
 
 def plan_retry(state: RunState, case: Case) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
     """Return the `keeps` and the `replays` of a `CaseRetried`."""
-    stages, nodes = graph_of(state, case.version).stages, state.versions[case.version - 1].dag.nodes
+    stages = graph_of(state, case.version).stages
+    nodes = state.versions[case.version - 1].dag.nodes
     acted = {entry.node for entry in actions_of(state, case)}
     ran = [stage for stage, result in case.results.items() if result.value is not None]
     acted.update(stage for stage in (*ran, case.stage) if stage in nodes and nodes[stage].effects)
@@ -71,7 +72,8 @@ def earlier_in_other_stage(current: ScopePass, intent: StepIntent) -> EarlierCal
     state = current.state
     if not intent.place.stage or not (case := queue_of(state).cases[intent.place.item]).retries:
         return None
-    actions, nodes = actions_of(state, case), state.versions[case.version - 1].dag.nodes
+    actions = actions_of(state, case)
+    nodes = state.versions[case.version - 1].dag.nodes
     repeated = {entry.origin for entry in actions if entry.version == case.version}
     found = []
     for entry in actions:

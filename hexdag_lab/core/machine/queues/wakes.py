@@ -21,7 +21,8 @@ def wake_cases(step: Step, content: Wake) -> None:
     for walker in queue_of(step.state).walkers.values() if content.has_resumed else ():
         wake_walker(step, walker, Wake(has_resumed=True))
     for id_ in content.steps:
-        queue, place = queue_of(step.state), step.state.steps.entries[id_].intent.place
+        queue = queue_of(step.state)
+        place = step.state.steps.entries[id_].intent.place
         if not place.stage or (case := queue.cases.get(place.item)) is None:
             continue
         if case.state == "asking":

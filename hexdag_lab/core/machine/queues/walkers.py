@@ -57,7 +57,8 @@ def dispatch(step: Step) -> None:
 
 
 def _grow(step: Step, version: int) -> None:
-    state, queue = step.state, queue_of(step.state)
+    state = step.state
+    queue = queue_of(step.state)
     peers = leases.walkers_of(state, version)
     if len(peers) >= leases.max_walkers(state) or queue.count("waiting") <= sum(not peer.running for peer in peers):
         return
@@ -75,7 +76,8 @@ def _grow(step: Step, version: int) -> None:
 
 
 def _task_of(state: RunState, walker: Walker) -> Task:
-    version, graph = state.versions[walker.version - 1], graph_of(state, walker.version)
+    version = state.versions[walker.version - 1]
+    graph = graph_of(state, walker.version)
     records = dict(records_of(state, walker.version).items())
     records |= dict.fromkeys((graph.source, *graph.stages), NodeRecord(fence=walker.fence))
     then = state._replace(
@@ -106,7 +108,9 @@ def _task_of(state: RunState, walker: Walker) -> Task:
 
 
 def _stage_of(state: RunState, name: str) -> Stage:
-    graph, entry, task = graph_of(state), state.dag.entries[name], task_of(state, name)
+    graph = graph_of(state)
+    entry = state.dag.entries[name]
+    task = task_of(state, name)
     spec = entry.spec
     own = [wanted for wanted in task.inputs if wanted.up == graph.source or wanted.up in graph.stages]
     shared = tuple(wanted for wanted in task.inputs if wanted not in own)
