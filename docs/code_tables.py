@@ -120,7 +120,7 @@ def refusal_table() -> str:
 def homes() -> dict[str, str]:
     """The module of each class of the package, by its name. Protocols and widgets are never returned."""
     modules = {}
-    for file in PACKAGE.rglob("*.py"):
+    for file in sorted(PACKAGE.rglob("*.py"), key=lambda file: "publish" in file.parts):  # users get these
         if file.parent == PACKAGE / "widgets":
             continue
         module = ".".join(file.relative_to(PACKAGE.parent).with_suffix("").parts)

@@ -16,8 +16,10 @@ from ..core.base.errors import HexdagError
 from ..core.base.persistent.overlay import Overlay
 from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from ..core.machine import events as ev
+from ..core.machine.explain.stage_progress import failed_cases
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
+from ..core.machine.queues.table import is_stage
 from ..core.machine.state import RunState
 from ..core.runs.items import NO_ITEMS
 from ..core.runs.run import Failure, NodeState
@@ -77,7 +79,10 @@ class AssistantView:
         rec = self.view.state.nodes.get(node)
         if rec is None:
             return []
-        return rec.items.failed_lines(MAX_FAILED_ITEMS if self._rows else MAX_FAILED_WITHOUT_ROWS)
+        most = MAX_FAILED_ITEMS if self._rows else MAX_FAILED_WITHOUT_ROWS
+        if is_stage(self.view.state, node):
+            return [f"case {case.key}: {case.failure}" for case in failed_cases(self.view.state, node)[:most]]
+        return rec.items.failed_lines(most)
 
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""

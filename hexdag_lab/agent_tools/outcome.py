@@ -11,6 +11,7 @@ from ..core.dag.conflict import Conflict
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
 from ..core.machine.proposals.tool_voters import visible_to
+from ..core.machine.queues.table import is_stage
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal, ProposalState
 from ..core.runs.metrics import objective_of
@@ -63,11 +64,13 @@ def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -
         return OutcomeText(True, True, text)
     if state.version < proposal.version:  # a reader of the journal sees this between two events
         return OutcomeText(True, False, text)
-    ran = started_by(state, proposal)
+    ran = [name for name in started_by(state, proposal) if not is_stage(state, name)]
     done = all(state.nodes[name].state in SETTLED for name in ran)
     if len(ran) > MOST_NODES:
         ran.sort(key=lambda name: state.nodes[name].state is not NodeState.FAILED)
     told = first_few([_node(state, name) for name in ran], MOST_NODES)
+    if state.queue is not None:
+        told = told or "cases that have not begun get it"
     return OutcomeText(True, done, f"{text}. It is version {proposal.version}: {told or 'nothing runs'}")
 
 

@@ -171,7 +171,7 @@ class Toolbox:
 
     def runs(self) -> dict[str, Any]:
         """The runs of the lab, the latest last: id, status, version, how many nodes are done, open proposals."""
-        words = ("id", "status", "version", "done", "nodes", "open", "dry_run")
+        words = ("id", "status", "version", "done", "nodes", "open", "dry_run", "cases")
         rows = (row._asdict() for row in self.lab.runs())
         return {"runs": [{word: row[word] for word in words if word in row} for row in rows], "you": self.agent}
 

@@ -29,7 +29,9 @@ from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.dry_runs import marked
 from ..core.machine.explain.review import objective_note
+from ..core.machine.explain.stage_progress import describe_counts
 from ..core.machine.model_calls.expected import calls_text, expected_calls
+from ..core.machine.queues.table import is_stage
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal
 from ..core.proposals.tool_call import ProposedCall
@@ -188,6 +190,9 @@ class _Lines:
 
 
 def _head(state: RunState) -> str:
+    if state.queue is not None:
+        rule = "Each case takes the stages by itself, and a change is only for cases that have not begun"
+        return f"queue {state.run}, version {state.version}, cases: {describe_counts(state)}. {rule}. {_budget(state)}"
     counts = Counter(rec.state.value.lower() for rec in state.nodes.values())
     found = ", ".join(f"{count} {word}" for word, count in sorted(counts.items()))
     name = marked(state.run, state.dry_run)
@@ -213,7 +218,7 @@ def _waves(state: RunState) -> Iterator[str]:
     waves: dict[int, dict[str, Counter[str]]] = {}
     single: dict[tuple[int, str], str] = {}
     for name, rec in state.nodes.items():
-        if rec.state not in SETTLED:
+        if rec.state not in SETTLED and not is_stage(state, name):
             wave, kind = state.dag.level(name), state.dag.entries[name].spec.code.name.rpartition(".")[2]
             waves.setdefault(wave, {}).setdefault(kind, Counter())[rec.state.value.lower()] += 1
             single[wave, kind] = name
@@ -250,7 +255,8 @@ def node_line(state: RunState, name: str) -> str:
     """A node in a line: its state, its call, what it comes after, and what comes after it."""
     entry, rec = state.dag.entries[name], state.nodes[name]
     ups, downs = sorted(wire.up for wire in entry.wires), sorted(state.dag.dependents(name))
-    line = f"- {name} [{rec.state.value.lower()}] {call_text(entry.spec)}"
+    status = f"stage, cases: {describe_counts(state, name)}" if is_stage(state, name) else rec.state.value.lower()
+    line = f"- {name} [{status}] {call_text(entry.spec)}"
     line += f" ({rec.items.summary})" if rec.items.total is not None else ""
     line += f" <- {_names(ups)}" if ups else ""
     line += f" -> {_names(downs)}" if downs else ""

@@ -74,7 +74,7 @@ def _decode(data: bytes, encoding: str | None) -> str:
         fix = 'save it as "CSV UTF-8", or name its encoding, such as --encoding cp1252 for Excel on Windows'
         raise SchemaError(f"line {line} is not {encoding}; {fix}") from None
     if "\0" in text:
-        raise SchemaError(f"it is not {encoding} text; name its encoding, such as --encoding utf-16-le")
+        raise SchemaError("it has NUL characters; remove them, or name its encoding, such as --encoding utf-16-le")
     return text.lstrip("\ufeff").removesuffix("\x1a")
 
 
@@ -106,6 +106,8 @@ def _csv_records(text: str, key: Sequence[str]) -> PlacedRecords:
     for line, cells in rows:
         if _column_names(cells, key) == header:  # several exports were joined
             continue
+        if len(cells) == 1 < len(header):  # a footer would become a case
+            raise SchemaError(f"line {line} has only one cell, {brief(cells[0])}; complete that line, or delete it")
         if any(cell.strip() for cell in cells[len(header) :]):
             problem = f"line {line} has {len(cells)} cells, but the header has {len(header)}"
             raise SchemaError(f"{problem}; put quotes around a text that contains the separator")

@@ -91,8 +91,8 @@ from .notifiers import Notifiers
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .queue import Queue
-from .queues.cell import CellStatus, propose_edits
-from .queues.options import check_is_queue, checked_terms, with_source
+from .queues.cell import CellStatus, describe_version, propose_edits
+from .queues.options import check_is_queue, checked_terms, warn_of_real_followers, with_source
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
 from .study.experimenters import keep_experimenting
@@ -454,13 +454,15 @@ class Lab:
         cases = keyed_cases(given.pop(terms.source, {}))
         all_inputs = with_source(graph, state.inputs if inputs is None else given, terms.source)
         check_start(graph, all_inputs, "ready", {EXECUTOR, *self.agents, *state.seats}, is_planned=inputs is None)
+        if dag is not None:
+            warn_of_real_followers(name)
         options: dict[str, Any] = {"policy": policy, "tool_policy": tool_policy, "budget": budget}
         is_new = dag is not None and old is None and self._start_queue(name, dag, terms, given, options)
         if not is_new:
             self._open_queue(name, terms, options)
         queue = Queue(connection, name)
-        queue.cell_status = CellStatus(f"Queue {name} runs v{queue.state.version}.")
-        if not is_new and (dag is not None or inputs is not None):
+        queue.cell_status = CellStatus(describe_version(queue.state))
+        if not is_new and not state.resting and (dag is not None or inputs is not None):
             queue.cell_status = propose_edits(
                 connection, name, None if dag is None else graph, None if inputs is None else given
             )

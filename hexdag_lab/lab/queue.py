@@ -25,6 +25,7 @@ from .proposal import ProposalHandle
 from .question import QuestionHandle
 from .queues.adding import add_cases
 from .queues.cell import CellStatus
+from .queues.sending import send
 from .queues.waits import KnownCases, failed_shared_nodes
 from .results import results_of, warn_user
 from .run import Run
@@ -54,7 +55,9 @@ class Queue(Run):
         """All cases by key, as they are now."""
         return self.view.cases
 
-    def add(self, cases: Any, key: str | Sequence[str] | None = None, done: bool = False) -> list[str]:
+    def add(
+        self, cases: Any, key: str | Sequence[str] | None = None, done: bool = False, *, by: Agent | str | None = None
+    ) -> list[str]:
         """Add cases. A known key never starts again, so it is safe to add the same ones twice.
 
         If a known key has another value, a case that has not begun takes it. Any other is flagged, with a warning.
@@ -63,6 +66,7 @@ class Queue(Run):
             cases: A dict by key; or with `key`, records or a table.
             key: The field of the key, or several. Keys are texts, so 17 is "17", and ("T1", 2) is "T1/2".
             done: Only record them, because they were handled before.
+            by: Somebody who may steer the queue. Defaults to the lab's owner.
 
         Returns:
             The new keys, once they are journaled.
@@ -75,7 +79,8 @@ class Queue(Run):
         """
         if not isinstance(done, bool):
             raise TypeError(f"done must be True or False, not {done!r}")
-        new = add_cases(self._connection, self.id, keyed_cases(cases, key), done=done)
+        who = name_of(by or self._connection.owner)
+        new = add_cases(self._connection, self.id, keyed_cases(cases, key), done=done, by=who)
         status = self.cell_status
         if new and not done and in_cell() and status and status.proposal in self.state.open:
             print(f"New cases run v{self.state.version} until {status.proposal} is approved.")
@@ -126,7 +131,7 @@ class Queue(Run):
             keys = tuple(row.key for row in rows if row.state == "failed" and row.stage == name)
         self._connection.surroundings.update(self.id)  # a corrected key
         who = name_of(by or self._connection.owner)
-        return list(self._connection.command(self.id, ms.RetryCases(time.time(), who, keys)))
+        return send(self._connection, self.id, [ms.RetryCases(time.time(), who, keys)])
 
     def cancel(  # type: ignore[override]
         self,
@@ -152,7 +157,7 @@ class Queue(Run):
         if items is None:
             return super().cancel(by, reason, in_reply_to=in_reply_to)
         who = name_of(by or self._connection.owner)
-        return list(self._connection.command(self.id, ms.CancelCases(time.time(), who, self._keys(items))))
+        return send(self._connection, self.id, [ms.CancelCases(time.time(), who, self._keys(items))])
 
     def _keys(self, items: Any) -> tuple[str, ...]:
         if isinstance(items, str | bytes) or not isinstance(items, Iterable):

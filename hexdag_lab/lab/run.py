@@ -1193,6 +1193,8 @@ class Run:
         Raises:
             Refused: While the run is active.
         """
+        if not self.state.resting:
+            refuse_in_queue(self.state, "finish")
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 
     def prune(self, keep: int = pruning.KEEP, *, by: Agent | str | None = None) -> int:
@@ -1392,6 +1394,7 @@ class Run:
         a, b = self._as_version(a), self if b is None and isinstance(a, Run) else self._as_version(b)
         for run in (self, a, b):
             if isinstance(run, Run):
+                refuse_in_queue(run.state, "compare")
                 await_previews(run.feed)
         if isinstance(a, Run) and isinstance(b, Run):
             old, new = a.view, b.view

@@ -51,6 +51,21 @@ class RunRow(NamedTuple):
         """Whether it only lists its actions."""
         return isinstance(self, _DryRunRow)
 
+    @property
+    def cases(self) -> Mapping[str, int] | None:
+        """For a queue, the number of its cases in each state; None for any other run."""
+        return None
+
+
+class _QueueRow(RunRow):
+    cases: Mapping[str, int] = FrozenDict()
+
+    def __repr__(self) -> str:
+        return f"{repr(RunRow(*self)).removesuffix(')')}, cases={self.cases})"
+
+    def _asdict(self) -> dict[str, Any]:
+        return {**super()._asdict(), "cases": self.cases}
+
 
 class _DryRunRow(RunRow):
     """A further field would break programs that unpack a row."""
@@ -82,7 +97,11 @@ async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False
             led = id_ in here if here is not None else holder is not None and s.get("leader", holder) == holder
             what = (s["status"], s["version"], s["done"], s["nodes"], s["open"], s["by"], s["started"])
             kind = _DryRunRow if s.get("dry_run") else RunRow
-            rows.append(kind(id_, *what, led=led))
+            row = kind(id_, *what, led=led)
+            if "cases" in s:
+                row = _QueueRow(*row)
+                row.cases = s["cases"]
+            rows.append(row)
     return rows
 
 

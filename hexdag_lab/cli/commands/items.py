@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from ...core.base.safe_text import quoted, safe_line
 from ...core.base.wording import counted, first_few
+from ...runtime.publish.case_passes import was_stage
 from ...runtime.publish.item_list import FIRST
 from ...runtime.publish.shown_items import ShownItems
 from ..csv_export import add_excel_flag, check_excel_flag, export_csv
@@ -47,6 +48,8 @@ def _items(options: argparse.Namespace) -> None:
     check_excel_flag(options)
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
+        if was_stage(run.state, options.node):
+            raise ValueError(f"{options.node} is a stage of a queue; `hexdag-lab cases {run.id}` lists its cases")
         listed = run.items(options.node)  # refuses any other node
         items = ShownItems(run.view, options.node)
         if not items and options.export is None:
@@ -126,23 +129,23 @@ def _print_item(item: OpenedItem, options: argparse.Namespace) -> None:
     for action in item["actions"]:
         print(f"{action['tool']}: {action['change']}")
         for field in action["fields"]:
-            _print_field(f"  {field['name']}", field["text"])
+            print_field(f"  {field['name']}", field["text"])
             if field["before"] is not None:
-                _print_field("    before", field["before"])
+                print_field("    before", field["before"])
     for part, fields in (("item", item["item"]), ("result", item["result"])):
         for field in fields:
             name = f"{part}.{field['name']}" if field["name"] else part
-            _print_field(name, field["text"])
+            print_field(name, field["text"])
             if field["before"] is not None:
-                _print_field("  before", field["before"])
+                print_field("  before", field["before"])
     if (failure := item["failure"]) is not None:
-        _print_field("error", f"{failure['error']}\n{failure['trace']}")
+        print_field("error", f"{failure['error']}\n{failure['trace']}")
     if item["has_steps"]:
         command = shlex.join(["hexdag-lab", "steps", options.run, options.node, "--item", item["key"]])
         print(f"`{command}` shows its steps")
 
 
-def _print_field(name: str, text: str) -> None:
+def print_field(name: str, text: str) -> None:
     line = f"{safe_line(name)}: {text}"
     if "\n" in text or len(line) > screen().width:
         line = f"{safe_line(name)}:\n{quoted(wrapped(text))}"

@@ -11,9 +11,10 @@ from functools import partial
 from typing import Any
 
 from ...core.machine.explain.dry_runs import status_text
-from ...lab import Lab, Run
+from ...lab import Lab, Queue, Run
 from ...lab.proposal import ProposalHandle
 from ..parser import WORDS, Commands, must_exist, screen, version, watched
+from .queues import print_outcome, print_summary
 
 KEY_ADVICE = """This command runs the stored code, with the keys in its own environment.
 If you have corrected a key in your file, use: hexdag-lab run FILE --run-id {run} --retry
@@ -93,6 +94,9 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
     from ..follow import follow
 
     must_exist(options.store)
+    with watched(options.store) as lab:
+        if any(row.id == options.run and row.cases is not None for row in lab.runs()):
+            return _change_queue(lab, change, options)
     with Lab(pool=options.pool, store=options.store) as lab:
         run = lab.attach(options.run)
         seen = run.seq
@@ -109,6 +113,19 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         if run.status == "FAILED" and _has_wrong_key(run):
             console.print(KEY_ADVICE.format(run=run.id), highlight=False, markup=False, soft_wrap=True)
         return 0 if run.status == "SUCCEEDED" else 1
+
+
+def _change_queue(lab: Lab, change: Callable[[Run, argparse.Namespace], object], options: argparse.Namespace) -> int:
+    """A queue has no end to wait for, so its work is left to its own process."""
+    queue = lab.open_run(options.run)
+    assert isinstance(queue, Queue)
+    outcome = change(queue, options)
+    if isinstance(outcome, ProposalHandle):
+        print(f"{outcome.id}: {outcome.state}, {outcome.summary}; {outcome.why}")
+        return 0 if outcome.state in ("OPEN", "APPROVED", "APPLIED") else 1
+    print_outcome("retried", outcome)
+    print_summary(lab, queue)
+    return 0
 
 
 def _has_wrong_key(run: Run) -> bool:

@@ -239,6 +239,8 @@ def _attach(options: argparse.Namespace) -> int:
         run = lab.attach(options.run)
         what = "showing" if over else "continuing" if lab.leads else "watching"
         console.print(f"{what} {run.id}")
+        if run.state.queue is not None and not over:
+            console.print("a queue does not end by itself; Ctrl-C leaves it")
         options.started = run.id
         if follow_with_studies(lab, run, console, lab.owner.id if sys.stdin.isatty() else None):
             return 0

@@ -10,7 +10,7 @@ from typing import Any
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import shortened
 from ...core.machine.explain.dry_runs import dry_run_note
-from ...runtime.publish.run_view import RunView, step_reader
+from ...runtime.publish.run_view import RunView, actions_in, steps_in
 from ...runtime.publish.step_list import RecordedStep
 from ..parser import Commands, watched
 
@@ -38,7 +38,7 @@ def _conversation(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
         spec = run.view.dag.nodes.get(options.node)
-        if options.item is None and spec is not None and spec.each is not None:
+        if options.item is None and spec is not None and spec.each is not None and run.state.queue is None:
             raise ValueError(f"each item of {options.node} has its own conversation; choose one, as in --item 0")
         conversation = run.conversation(options.node, options.item)
     text = conversation.to_text(full=options.full)
@@ -49,8 +49,6 @@ def _conversation(options: argparse.Namespace) -> None:
 
 def _steps(options: argparse.Namespace) -> None:
     node = options.node or options.named
-    if options.item is not None and node is None:
-        raise ValueError(f"--item needs a map, as in `hexdag-lab steps {options.run} NODE --item {options.item}`")
     with watched(options.store) as lab:
         view = lab.open_run(options.run).view
         steps = _find(view, node, options)
@@ -66,11 +64,15 @@ def _steps(options: argparse.Namespace) -> None:
 
 
 def _find(view: RunView, node: str | None, options: argparse.Namespace) -> list[RecordedStep]:
-    reader = step_reader(view)
     nodes = [name for wave in view.dag.waves for name in wave] if node is None else [view.node(node).name]
+    if options.item is not None and node is None:
+        if view.state.queue is None:
+            raise ValueError(f"--item needs a map, as in `hexdag-lab steps {options.run} NODE --item {options.item}`")
+        nodes = list(view.cases.find(options.item).stages)
     if not options.actions:
-        return [step for name in nodes for step in reader.steps(name, options.item)]
-    return [step for step in reader.actions() if node in (None, step.node) and options.item in (None, str(step.item))]
+        return [step for name in nodes for step in steps_in(view, name, options.item, previews=True)]
+    actions = actions_in(view, previews=True)
+    return [step for step in actions if node in (None, step.node) and options.item in (None, str(step.item))]
 
 
 def _figures(step: RecordedStep, *, is_dry_run: bool) -> dict[str, Any]:

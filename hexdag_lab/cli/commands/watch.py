@@ -79,6 +79,8 @@ def add(commands: Commands) -> None:
 def _status(row: RunRow) -> str:
     if row.status not in GOING_ON or row.led:
         return row.status
+    if row.cases is not None:
+        return "not led: hexdag-lab up"
     if row.status == "RUNNING" and row.open and row.done == row.nodes:  # nothing is left to compute
         return "waits for a vote: hexdag-lab inbox"
     return f"{row.status} (orphaned: hexdag-lab attach {row.id})"
@@ -99,6 +101,8 @@ def _runs(options: argparse.Namespace) -> None:
     for row in rows:
         # A file's run has our nodes, and its versions are not those of her file.
         progress = ("", "") if row.id in of_files else (f"v{row.version}", f"{passed[row.id]}/{row.nodes}")
+        if row.cases is not None:
+            progress = f"v{row.version}", f"{row.cases.get('done', 0):,}/{sum(row.cases.values()):,} cases"
         table.add_row(row.id, marked(_status(row), row.dry_run), *progress, str(row.open), row.by)
     screen().print(table if rows else f"no runs in {where(options.store)}")
     for history in histories:

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Container, Coroutine, Iterable, Iterator
+import time
+from collections.abc import Callable, Container, Coroutine, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from itertools import count
 from typing import Any, NamedTuple, TypeVar
@@ -19,7 +20,7 @@ from ...core.base.errors import HexdagError, LabInUse, Refused, error_with_fix
 from ...core.base.limits import long_reason
 from ...core.dag.catalog import Catalog
 from ...core.dag.dag import Dag
-from ...core.machine.messages import DECISIONS, Message, StartRun
+from ...core.machine.messages import DECISIONS, Message, Pause, Propose, Resume, StartRun
 from ...core.machine.state import RunState
 from ...core.runs.model_calls import Models
 from ...core.votes.signed import LIFETIME
@@ -30,9 +31,12 @@ from ...runtime.follower import Remote, Unanswered, sent
 from ...runtime.journal import store_schema
 from ...runtime.journal.journal import Journal
 from ...runtime.leader.controller import Controller
+from ...runtime.leader.leader_lease import led
 from ...runtime.leader.regions import Outlook
+from ...runtime.leader.saved_commands import decide_unled
 from ...runtime.leader.store_retry import Asked, StoreRetry
 from ...runtime.publish.feed import Feed
+from ...runtime.stores import owner_id
 from ...runtime.thread import LoopThread, cancelled
 from ...worker.sandbox.confine import obstacle
 from ..kernel import current_shell
@@ -50,6 +54,7 @@ from .succession import Succession
 
 T = TypeVar("T")
 
+MAX_HANDOVER = 60.0  #: seconds for which a command waits while the lead changes hands
 SIGNINGS = 5  #: times a message is signed before it counts as refused, if other processes sign for the same agent
 
 
@@ -236,6 +241,23 @@ class Connection:
         if self.shares:
             self.run(self._succession.resume(run))
 
+    def journal_if_unled(self, queue: str, commands: Sequence[Message]) -> list[Any] | None:
+        """Journal commands for a queue that nobody leads, and return their answers. Returns None if it has a leader.
+
+        To lead it for that would start real cases, even on a version that the command is about to revert."""
+        self.check_open()
+        give_up = time.monotonic() + MAX_HANDOVER
+        while not self.leads and self._entrance.launch is None and not self.run(led(self.store, queue)):
+            self.run(self.check_key())
+            work = decide_unled(self.store, self.shipping, self.keys, queue, commands, process=owner_id())
+            if (answers := self.run(work)) is not None:
+                self.read(queue)
+                return answers
+            if time.monotonic() > give_up:
+                raise _in_use(f"change queue {queue}")
+            self.run(self._succession.resume(queue))  # it returns when that leader has the queue, or has left
+        return None
+
     def must_lead(self, what: str) -> None:
         """Lead, or raise `LabInUse`: this cannot be done from another process."""
         self.check_open()
@@ -274,6 +296,9 @@ class Connection:
             raise StoreAway(f"{away}: votes and changes are not possible until it is back; drafts can be edited")
         if run in self._succession and not self.goes_on(run):  # the leader has left a moment ago
             self.run(self._succession.check())
+        steers_queue = isinstance(message, Propose | Pause | Resume) and self.feed(run).state.queue is not None
+        if steers_queue and (answers := self.journal_if_unled(run, [message])) is not None:
+            return answers[0]
         if not self.goes_on(run):
             if self._entrance.launch is None:
                 state = self.client.feed(run).state

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused
-from ...core.base.wording import counted, first_few
+from ...core.base.errors import Refused
+from ...core.base.wording import first_few
 from ...core.machine import messages as ms
 from ...core.machine.queues.table import queue_of
 from ...core.runs.value import Kept
@@ -19,26 +19,21 @@ from ...worker.steps.dry_guards import is_loading_dry_run
 from ...worker.steps.dry_listing import dry_scope, is_dry_child
 from ..connection.connection import Connection
 from ..results import warn_user
+from .sending import send
 
 MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
 MAX_BATCH = 500_000  #: bytes of one command, so that running cases get their turn between two
 
 
-def add_cases(connection: Connection, name: str, cases: Mapping[str, Any], *, done: bool = False) -> list[str]:
+def add_cases(connection: Connection, name: str, cases: Mapping[str, Any], *, done: bool, by: str) -> list[str]:
     """Return the new keys, once they are journaled. All values are checked before the first is sent."""
     if is_loading_dry_run.is_set() or is_dry_child() or dry_scope() is not None:
         fix = 'add them in an hx.tool, or below `if __name__ == "__main__":`'
         raise Refused(f"a dry run cannot add real cases to queue {name}", rule="dry-run", fix=fix)
     offered = new_cases(cases, partial(_keep, connection.shipping))
     before = queue_of(connection.feed(name).state)
-    new: list[str] = []
-    for batch in batches(offered, min(MAX_BATCH, connection.store.limits.value)):
-        try:
-            new += connection.command(name, ms.AddCases(time.time(), connection.owner.id, batch, done))
-        except HexdagError as error:
-            if new:
-                error.add_note(f"The queue has taken {counted(len(new), 'new case')}. It is safe to add all again.")
-            raise
+    parts = batches(offered, min(MAX_BATCH, connection.store.limits.value))
+    new = send(connection, name, [ms.AddCases(time.time(), by, part, done) for part in parts])
     after = queue_of(connection.feed(name).state)
     if after.changed > before.changed:
         rows = ((before.case(key), after.case(key)) for key in cases)

@@ -14,6 +14,7 @@ from ...core.dag.dag import Dag
 from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, merge_cell
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
+from ...core.runs.run import RunStatus
 from ...core.runs.value import Kept
 from ...runtime.journal import store_schema
 from ..connection.connection import Connection
@@ -73,8 +74,14 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     state = connection.feed(name).state
     if id_:
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
-    text = "\n".join([f"Queue {name} runs v{state.version}.", *lines])
+    text = "\n".join([describe_version(state), *lines])
     return CellStatus(text, id_, _nodes(merge.conflicts), _nodes([*merge.behind, *merge.reverted]), bool(lines))
+
+
+def describe_version(state: RunState) -> str:
+    if state.status is RunStatus.RUNNING:
+        return f"Queue {state.run} runs v{state.version}."
+    return f"Queue {state.run} is {state.status}, at v{state.version}."
 
 
 def _nodes(parts: list[str]) -> tuple[str, ...]:
@@ -111,8 +118,10 @@ def _update_proposal(connection: Connection, name: str, change: Changeset, own: 
             with suppress(AlreadyDecided):
                 ProposalHandle(connection, name, waiting.id).withdraw(reason="the cell no longer has this change")
         return ""
-    if waiting is not None and content(waiting.changeset) == content(change):
-        return waiting.id
+    candidates = connection.feed(name).state.open_proposals() if waiting is None else [waiting]
+    for proposal in candidates:  # `reload` may have proposed the same
+        if content(proposal.changeset) == content(change):
+            return proposal.id
     shipped = connection.shipping.changeset(change)
     revises = "" if waiting is None else waiting.id
     return submit(connection, name, shipped, by=owner, reason=AS_IN + CELL, in_reply_to=revises, notebook=CELL).id

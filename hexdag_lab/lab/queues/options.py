@@ -9,17 +9,28 @@ from typing import Any
 
 from ...core.base.errors import Refused, UnboundParameter
 from ...core.dag.dag import Dag
+from ...core.dag.followers import followers
 from ...core.dag.node import NodeRef, name_of
 from ...core.machine.queues.graph_rules import find_source, graph_problem
 from ...core.machine.state import RunState
 from ...core.runs.cases import QueueTerms
 from ..inputs import missing_inputs
+from ..notebook.live_graph import LiveGraph
+from ..results import warn_user
 
 
 def check_is_queue(state: RunState) -> None:
     if state.queue is None:
         text = f"{state.run} is {'a dry run' if state.dry_run else 'an ordinary run'}, and cannot become a queue"
         raise Refused(text, rule="queue", fix=f"give lab.queue another name, or open it with lab.attach({state.run!r})")
+
+
+def warn_of_real_followers(name: str) -> None:
+    for run in followers:
+        if isinstance(run, LiveGraph) and not run.is_dry_run:
+            text = f"the real run {run.run_id} follows these cells, so it acts on each edit, beside queue {name}"
+            fix = f"call lab.attach({run.run_id!r}).unfollow(), and develop in lab.live(name, dry_run=True)"
+            warn_user(f"{text}; {fix}", UserWarning)
 
 
 def checked_terms(

@@ -18,6 +18,7 @@ from ...core.base.serial import loads
 from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.explain.dry_runs import inputs_digest
+from ...core.machine.explain.stage_progress import case_counts
 from ...core.machine.state import RunState
 from ...core.runs.run import SETTLED
 from ...ports import BatchStore, Blobs, Row, Store, Value
@@ -254,6 +255,8 @@ def summary(state: RunState) -> dict[str, Any]:
         "open": len(state.open) + asked, "seq": state.seq, "at": state.at, "by": state.versions[0].by,
         "started": state.versions[0].at,
     }  # fmt: skip
+    if state.queue is not None:
+        found["cases"] = case_counts(state)
     if state.dry_run:
         found["dry_run"] = True
     if state.steps.actors:  # for the warning of a later run

@@ -9,6 +9,9 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+from collections.abc import Sequence
+from concurrent.futures import Future
+from typing import Any
 
 from ...core.base.errors import Refused
 from ...core.machine import messages as ms
@@ -48,6 +51,19 @@ async def decide_saved(store: Store, shipping: Shipping, keys: Keys, run: str, *
         return lead is not None and await _Decision(store, shipping, keys).make(lead, run, by)
 
 
+async def decide_unled(
+    store: Store, shipping: Shipping, keys: Keys, run: str, commands: Sequence[ms.Message], *, process: str
+) -> list[Any] | None:
+    """Take the lead for a moment, and journal commands whose work can wait for a real leader, such as new cases.
+
+    Returns their answers, or None if another process leads. Raises the first that is a `Refused`."""
+    async with briefly(store, process) as lead:
+        if lead is None:
+            return None
+        decision = _Decision(store, shipping, keys)
+        return [await decision.journal(lead, run, command) for command in commands]
+
+
 class _Decision:
     """One step for a run, and for the studies that it sends messages to."""
 
@@ -58,8 +74,8 @@ class _Decision:
         self._batch = Batch(self._loaded, sign=shipping.seal)
 
     async def make(self, lead: Lead, run: str, by: str) -> bool:
-        batch, summary = self._batch, await self._store.get(store_schema.summary(run))
-        if summary is None:
+        batch = self._batch
+        if await self._store.get(store_schema.summary(run)) is None:
             return False
         await self._decide(Item(run, ms.Attach(time.time(), by, ())))
         for item in await saved_commands(self._store, self._shipping, run):
@@ -75,10 +91,26 @@ class _Decision:
                 del batch.touched[touched]
         if any(_has_work(batch.state(id_)) for id_ in self._loaded):
             return False
+        await self._commit(lead, run)
+        return True
+
+    async def journal(self, lead: Lead, run: str, command: ms.Message) -> Any:
+        """Commit one command, dispatch nothing, and return the answer."""
+        batch = self._batch = Batch(self._loaded, sign=self._shipping.seal)
+        await self._decide(Item(run, command, reply=Future()))
+        ((_, answer),) = batch.replies
+        if isinstance(answer, Refused):
+            raise answer
+        await self._commit(lead, run)
+        self._loaded[run] = batch.state(run)
+        return answer
+
+    async def _commit(self, lead: Lead, run: str) -> None:
+        batch, summary = self._batch, await self._store.get(store_schema.summary(run))
+        assert summary is not None
         links = {id_: await self._link(id_) for id_ in batch.events}
         last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run
         await lead.commit(*batch.writes(last_leader, links, self._shipping.key))
-        return True
 
     async def _decide(self, item: Item) -> None:
         if item.run not in self._loaded:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 from itertools import chain, islice
@@ -12,6 +13,7 @@ from ...core.base.field_types import brief
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, size
 from ...core.dag.node import NodeSpec
+from ...core.machine.explain.stage_progress import case_counts, describe_counts
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.runs.cases import Case as CaseRow
 from ...core.runs.cases import CaseState
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 STATES: tuple[CaseState, ...] = get_args(CaseState)
 MAX_SHOWN = 200_000  #: bytes of a value that screens read
+_WORD = re.compile(rb"[a-z0-9]+")
 
 
 class Case:
@@ -123,6 +126,8 @@ class Case:
         return None if kept is None else self.view._read(f"case {self.key}", 0, kept)
 
     def _is_private(self, node: str) -> bool:
+        if node in self.row.results and self.row.results[node].is_private:
+            return True
         dag = self._view.versions[(self.version or 0) - 1].dag
         return node in dag and _has_preview_option(dag.nodes[node])
 
@@ -138,15 +143,28 @@ class Case:
 
     def _matches(self, search: str) -> bool:
         """Only what screens show is searched, so that a search cannot spell out a secret."""
-        if search in self.key.casefold() or search in self.value_text.casefold():
+        if search in self.key.casefold() or search in (self.error or "").casefold():
             return True
-        return any(search in text.casefold() for text in (self.error or "", *self.result_texts.values()))
+        row = self.row
+        if not any(_may_contain(kept, search) for kept in (row.value, *(one.value for one in row.results.values()))):
+            return False
+        return any(search in text.casefold() for text in (self.value_text, *self.result_texts.values()))
 
     def __repr__(self) -> str:
         where = f" in {self.stage}" if self.stage else ""
         version = f", v{self.version}" if self.version else ""
         error = f": {self.error}" if self.state == "failed" else ""
         return safe_line(f"<Case {self.key}: {self.state}{where}{version}{error}>")
+
+
+def _may_contain(kept: Kept | None, search: str) -> bool:
+    """Rule out most values by their bytes, since masking the secrets of each would take most of a search."""
+    if kept is None:
+        return False
+    if kept.codec != "json" or kept.inline is None or not search.isascii() or "ss" in search:  # "ß" folds to that
+        return True
+    stored = kept.inline.lower()
+    return all(word in stored for word in _WORD.findall(search.encode()))
 
 
 def _has_preview_option(spec: NodeSpec) -> bool:
@@ -196,7 +214,7 @@ class CaseList(Mapping[str, Case]):
     @property
     def counts(self) -> dict[str, int]:
         """The number of cases in each state that has any."""
-        return {state: count for state in STATES if (count := self._queue.count(state))}
+        return case_counts(self._view.state)
 
     def page(self, *, only: str = "", search: str = "", start: int = 0, size: int = 50) -> CasePage:
         """Return some `cases`, the newest first, and the `total` of those that match.
@@ -253,7 +271,7 @@ class CaseList(Mapping[str, Case]):
         return frame_of(list(self), columns).rename_axis("key")
 
     def __str__(self) -> str:
-        states = ", ".join(f"{count:,} {state}" for state, count in self.counts.items())
+        states = describe_counts(self._view.state)
         return f"{counted(len(self), 'case')}: {states}" if self else "no cases"
 
     def __repr__(self) -> str:

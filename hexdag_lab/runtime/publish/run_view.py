@@ -27,12 +27,14 @@ from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
 from ...core.machine.explain.pass_cost import versions_cost
+from ...core.machine.explain.stage_progress import failed_cases, stage_state
 from ...core.machine.explain.title import title_of
 from ...core.machine.explain.why import why
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.proposals.tool_voters import visible_to
+from ...core.machine.queues.table import is_stage, queue_of
 from ...core.machine.state import RunState, Version
 from ...core.machine.steps.announced import is_decided
 from ...core.machine.studies.opening import evidence_now
@@ -518,7 +520,7 @@ class RunView:
         entry = self.state.dag.entries.get(name)
         made = rec.state is NodeState.SUCCEEDED and not rec.set_by
         files = rec.files if made else None
-        return NodeView(
+        node = NodeView(
             name, rec.state, why(self.state, name), max(1, rec.started), rec.version, rec.worker, rec.seconds,
             entry.spec.code.digest.hex() if entry else "", str(rec.failure or ""),
             rec.failure.trace if rec.failure else "", not rec.in_pool,
@@ -526,6 +528,12 @@ class RunView:
             files.paths if files else (), files is not None or not made, outdated,
             rec.items.progress if entry and entry.spec.each else None, self._calls_of(name),
         )  # fmt: skip
+        if not is_stage(self.state, name):
+            return node
+        queue = queue_of(self.state)
+        failed = {case.key: str(case.failure) for case in failed_cases(self.state, name)}
+        items = Items(queue.total, queue.count("done", name), failed)
+        return node._replace(state=stage_state(self.state, name), items=items)
 
     @cached_property
     def calls(self) -> CallList:
@@ -652,7 +660,7 @@ class RunView:
             raise HexdagError("run.table() needs pandas: pip install pandas") from error
         found, rows, columns = self.metrics, [], set[str]()
         for name in sorted(self.state.nodes, key=natural):
-            rec = self.state.nodes[name]
+            rec = self.node(name) if is_stage(self.state, name) else self.state.nodes[name]
             row = {f"params.{key}": _cell(value) for key, value in settings_of(self, name).items()}
             row |= {f"metrics.{key}": value for key, value in found.get(name, {}).items()}
             columns.update(row)

@@ -62,7 +62,10 @@ def offers(cell: str, names: Mapping[str, Any], states: Mapping[str, RunState]) 
         for run, state in sorted(states.items()):
             if changed := _changed(state, value):
                 text, variable = f"{run}: the code of {', '.join(changed)} has changed", _variable_of(run, names)
-                yield f"{text}; {variable}.reload({name}) proposes it, and running nodes finish first"
+                if state.queue is not None:
+                    yield f"{text}; the queue stays on v{state.version}, and its cell with lab.queue proposes the edit"
+                else:
+                    yield f"{text}; {variable}.reload({name}) proposes it, and running nodes finish first"
 
 
 def _variable_of(run: str, names: Mapping[str, Any]) -> str:

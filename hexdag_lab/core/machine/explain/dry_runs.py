@@ -70,7 +70,10 @@ def repeat_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
     steps = state.steps
     if state.dry_run or state.study is not None or not (steps.actors or steps.earlier_actions):
         return
+    advice = USE_A_DRY_RUN if state.queue is None else "add(…, done=True) records the cases that were handled before"
     for event in events:
+        if isinstance(event, ev.VersionCommitted) and state.queue is not None:
+            continue  # it restarts no case
         if isinstance(event, ev.VersionCommitted) and (again := _restarted_actors(state, event)):
             text = (
                 f"this edit runs {first_few(again, MAX_NAMED)} again, and an action that differs may act a second time"
@@ -80,7 +83,7 @@ def repeat_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
             earlier = steps.earlier_actions.get(event.step.digest)
             if earlier:
                 text = f"{event.node} repeats a call of {event.step.name} that has already run in {earlier}"
-                yield RunNotice(f"{state.run} repeats actions", safe_line(f"{text}. {USE_A_DRY_RUN}"))
+                yield RunNotice(f"{state.run} repeats actions", safe_line(f"{text}. {advice}"))
 
 
 def _restarted_actors(state: RunState, event: ev.VersionCommitted) -> list[str]:

@@ -1,0 +1,138 @@
+"""The commands of a queue: `add` reads cases from a file, and `cases` lists, shows, retries or cancels them."""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+import sys
+import warnings
+from pathlib import Path
+
+from ...core.base.errors import Refused
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted, dollars, first_few
+from ...lab import Lab, Queue
+from ...runtime.publish.cases import STATES, Case
+from ...runtime.publish.run_view import step_reader
+from ..case_files import check_spelling, read_cases
+from ..parser import Commands, screen, watched
+from .items import MAX_LINES, print_field
+
+QUEUE = "the name of a queue; `hexdag-lab runs` lists them"
+
+
+def add(commands: Commands) -> None:
+    """Add them to the parser."""
+    adding = commands.add("add", _add, "add the cases in a CSV or JSON lines file to a queue")
+    adding.add_argument("queue", help=QUEUE)
+    adding.add_argument("file", help="each row or line is a case; the cells of a CSV file stay text")
+    text = "the column or field of the key; repeatable"
+    adding.add_argument("--key", action="append", required=True, metavar="FIELD", help=text)
+    adding.add_argument("--done", action="store_true", help="only record them, because they were handled before")
+    adding.add_argument("--encoding", help="that of the file, such as cp1252; default: UTF-8, or UTF-16 with its mark")
+    adding.add_argument("--exact-keys", action="store_true", help="accept 7 or 7.0 as new, although the queue has 007")
+    cases = commands.add("cases", _cases, "list the cases of a queue; show, retry or cancel some")
+    cases.add_argument("queue", help=QUEUE)
+    cases.add_argument("--search", default="", metavar="TEXT", help="only those with this text in a value or an error")
+    cases.add_argument("--state", choices=(*STATES, "flagged"), default="", help="only those in this state")
+    task = cases.add_mutually_exclusive_group()
+    task.add_argument("--all", action="store_true", help="list all, and not only the newest")
+    task.add_argument("--show", metavar="KEY", help="show this case in full")
+    task.add_argument("--retry", nargs="*", metavar="KEY", help="run these failed cases again; default: all of them")
+    task.add_argument("--cancel", nargs="+", metavar="KEY", help="end these cases, and withdraw their requests")
+    for command in (adding, cases):
+        command.add_argument("--by", default=None, help="who changes the queue; default: your login name")
+
+
+def _open(lab: Lab, options: argparse.Namespace) -> Queue:
+    queue = lab.open_run(options.queue)
+    if not isinstance(queue, Queue):
+        fix = "make a queue in Python, with lab.queue(name, dag)"
+        raise Refused(f"{queue.id} is a run, not a queue", rule="queue", fix=fix)
+    return queue
+
+
+def _add(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        queue = _open(lab, options)
+        cases = read_cases(Path(options.file), options.key, options.encoding)
+        if not options.exact_keys:
+            check_spelling(cases, set(queue.cases))
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always", UserWarning)
+            new = queue.add(cases, done=options.done, by=options.by)
+        verb = "recorded as done" if options.done else "added"
+        print(f"{counted(len(new), 'case')} {verb}, {len(cases) - len(new):,} known already")
+        for warning in caught:
+            print(safe_line(f"hexdag-lab: {warning.message}"), file=sys.stderr)
+        print_summary(lab, queue)
+
+
+def _cases(options: argparse.Namespace) -> None:
+    if (options.search or options.state) and (options.retry is not None or options.cancel):
+        raise ValueError("--search and --state only filter the list; give --retry or --cancel the keys of the cases")
+    with watched(options.store) as lab:
+        queue = _open(lab, options)
+        if options.show is not None:
+            _print_case(queue, queue.cases.find(options.show))
+            return
+        if options.retry is not None:
+            print_outcome("retried", queue.retry(items=options.retry or None, by=options.by))
+        elif options.cancel:
+            print_outcome("cancelled", queue.cancel(items=options.cancel, by=options.by))
+        else:
+            _print_list(queue, options)
+        print_summary(lab, queue)
+
+
+def print_outcome(verb: str, keys: object) -> None:
+    assert isinstance(keys, list)
+    print(safe_line(f"{verb} {first_few(keys, 5) or 'no case'}"))
+
+
+def print_summary(lab: Lab, queue: Queue) -> None:
+    print(f"queue {queue.id} runs v{queue.state.version}, and has {queue.cases}")
+    if queue.status != "RUNNING":
+        print(f"it is {queue.status}")
+    elif not any(row.id == queue.id and row.led for row in lab.runs()):
+        print("no process works on it now; `hexdag-lab up` does")
+
+
+def _print_list(queue: Queue, options: argparse.Namespace) -> None:
+    from rich.table import Column, Table
+    from rich.text import Text
+
+    cases = queue.cases
+    page = cases.page(only=options.state, search=options.search, size=len(cases) if options.all else MAX_LINES)
+    if not page.cases:
+        print("no case matches")
+        return
+    key = Column("case", overflow="fold", max_width=36)  # never cut, since other commands need it
+    last = Column("value or error", no_wrap=True, ratio=1)
+    table = Table(key, "state", "version", last, box=None, pad_edge=False, expand=True)
+    for case in page.cases:
+        cells = case.key, _state(case), f"v{case.version}" if case.version else "", case.error or case.value_text
+        table.add_row(*(Text(safe_line(cell)) for cell in cells))
+    screen().print(table)
+    if len(page.cases) < page.total:
+        print(f"the newest {len(page.cases)} of {page.total:,}; --all lists all, and --show KEY shows one in full")
+
+
+def _state(case: Case) -> str:
+    text = f"{case.state} in {case.stage}" if case.stage else case.state
+    return f"{text}, flagged" if case.is_flagged else text
+
+
+def _print_case(queue: Queue, case: Case) -> None:
+    version = f", on v{case.version}, for {dollars(case.cost)}" if case.version else ""
+    print(safe_line(f"case {case.key}: {_state(case)}{version}"))
+    if case.is_flagged:
+        print("Its key came again with another value. Put the message's id into the key.")
+    print_field("value", case.value_text)
+    for stage, text in case.result_texts.items():
+        print_field(stage, text)
+    for action in step_reader(case.view).actions(case.row.steps):
+        print_field(f"action of {action.node}", str(action))
+    if case.error:
+        print_field("error", f"{case.error}\n{case.trace}".rstrip())
+    print(safe_line(f"`{shlex.join(['hexdag-lab', 'steps', queue.id, '--item', case.key])}` shows its steps"))

@@ -1,0 +1,25 @@
+"""Gets commands about cases into a queue's journal, whether or not a process works on it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...core.base.errors import HexdagError
+from ...core.base.wording import counted
+from ...core.machine import messages as ms
+from ..connection.connection import Connection
+
+
+def send(connection: Connection, name: str, commands: Sequence[ms.Message]) -> list[str]:
+    """Return the keys that the answers list. Without a leader, nothing runs, and the cases wait for one."""
+    if commands and (answers := connection.journal_if_unled(name, commands)) is not None:
+        return [key for keys in answers for key in keys]
+    taken: list[str] = []
+    for command in commands:
+        try:
+            taken += connection.command(name, command)
+        except HexdagError as error:
+            if taken:
+                error.add_note(f"The queue has taken {counted(len(taken), 'case')}. It is safe to send all again.")
+            raise
+    return taken
