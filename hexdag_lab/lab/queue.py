@@ -195,7 +195,9 @@ class Queue(Run):
         try:
             wait(self.feed, known.have_ended, timeout, known.people_needed)
         except TimeoutError as error:
-            raise TimeoutError(f"{error}; it has {self.cases}") from None
+            unloadable = queue_of(self.state).unloadable.items()
+            reasons = [f"a worker cannot load v{version}: {why.failure}" for version, why in unloadable]
+            raise TimeoutError("; ".join([str(error), f"it has {self.cases}", *reasons])) from None
         return self._outcome()
 
     async def _awaited(self) -> dict[str, Any]:

@@ -146,7 +146,7 @@ class Case:
         if search in self.key.casefold() or search in (self.error or "").casefold():
             return True
         row = self.row
-        if not any(_may_contain(kept, search) for kept in (row.value, *(one.value for one in row.results.values()))):
+        if not any(_may_contain(kept, search) for kept in (row.value, *(end.value for end in row.results.values()))):
             return False
         return any(search in text.casefold() for text in (self.value_text, *self.result_texts.values()))
 
