@@ -119,8 +119,9 @@ test-model-clients: install ## the newest releases of the libraries that call mo
 test-frameworks: install ## tools under the newest agent frameworks, from environments of their own
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
-		tests/worker/test_model_settings.py
-	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py
+		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py
+	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py \
+		tests/model_calls/test_uncounted.py tests/tools/test_unlisted.py tests/worker/test_unlisted_frameworks.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
 		tests/agents/test_hosts.py

@@ -23,6 +23,7 @@ from hashlib import sha256
 from itertools import count
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
+from uuid import uuid4
 
 from ..core.base.errors import HexdagError
 from ..core.base.field_types import encodable
@@ -77,6 +78,7 @@ class LabLink(NamedTuple):
         complain: Adds a line to the node's log.
         show: Shows the end of a streamed answer, by the id of its call. An empty text removes it.
         warn_of_price: Says that the budget cannot limit a model.
+        warn_of_uncounted: Says that the requests to an endpoint pass the tap.
         wait_in_place: Blocks until a call that waits for money is decided.
     """
 
@@ -86,6 +88,7 @@ class LabLink(NamedTuple):
     complain: Callable[[str], None]
     show: Callable[[str, str], None]
     warn_of_price: Callable[[str], None]
+    warn_of_uncounted: Callable[[str], None]
     wait_in_place: Callable[[Future[Any]], None]
 
 
@@ -157,6 +160,10 @@ class CallScope(Activity):
     def complain(self, text: str) -> None:
         self.attempt.link.complain(text)
 
+    def note_uncounted(self, host: str, endpoint: str) -> None:
+        if os.getpid() == self.attempt.pid:
+            self.attempt.put(CallReceipt(uuid4().hex, f"{endpoint} at {host}", host, provider="", is_uncounted=True))
+
     def key_of(self, digest: str, number: int) -> str:
         """Identify a request, by its digest and its count among equal ones."""
         return _request_key(self.item_id if self.place is None else self.place.scope, digest, number)
@@ -224,7 +231,7 @@ class _AgentIntent(NamedTuple):
     grant: Future[CallGrant]
 
 
-_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | StepNews | Future[None] | None
+_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | CallReceipt | StepNews | Future[None] | None
 """A future is set after the next report. None only asks for a look at the map and the waits."""
 
 
@@ -392,6 +399,7 @@ class AttemptCalls:
         replayed = [each for each in news if isinstance(each, _Replayed)]
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
+        receipts += self._uncounted_in(news)
         given_up = {each.ticket for each in ended if each.end is None}
         for ticket in given_up:
             self.waits.unpark(ticket)
@@ -414,6 +422,13 @@ class AttemptCalls:
         for asked, grant in zip(of_agents, grants.calls[len(tickets) :], strict=True):
             asked.grant.set_result(grant)
         _release_callers(news)
+
+    def _uncounted_in(self, news: list[_News]) -> list[CallReceipt]:
+        receipts = [each for each in news if isinstance(each, CallReceipt)]
+        for receipt in receipts:
+            if self._is_first(f"uncounted {receipt.model}"):
+                self.link.warn_of_uncounted(receipt.model)
+        return receipts
 
     def _send(self, report: CallReport) -> Grants:
         """Add the news of the map and of the waits to a report, and return the lab's reply."""

@@ -11,7 +11,7 @@ from itertools import count
 from ..core.base.safe_text import safe
 from ..core.machine.messages import CallsReported
 from ..core.runs.attempt import Task
-from ..core.runs.model_calls import CallReport, CallSettings, Grants, advise_price
+from ..core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
 from ..core.runs.surroundings import RunNotice
 from ..core.runs.value import Kept
 from ..model_calls import tap
@@ -73,12 +73,22 @@ class _Link:
             fix = f"set dollars for a million tokens, in and out, with {advise_price(model)}"
             self._say(RunNotice(f"price of {model}", safe(f"{text}; {fix}")))
 
+    def warn_of_uncounted(self, endpoint: str) -> None:
+        self._say(RunNotice(f"uncounted {endpoint}", safe(explain_uncounted(endpoint))))
+
 
 def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False) -> AttemptCalls:
     """Return the calls of an attempt whose lab answers."""
     link = _Link(task, say, world)
     functions = LabLink(
-        link.report, link.store, link.fetch, link.complain, link.show, link.warn_of_price, wait_in_place
+        link.report,
+        link.store,
+        link.fetch,
+        link.complain,
+        link.show,
+        link.warn_of_price,
+        link.warn_of_uncounted,
+        wait_in_place,
     )
     settings = task.calls or CallSettings()
     # A trial runs code that nobody has approved yet.

@@ -480,10 +480,11 @@ def test_a_bug_in_our_reader_spares_the_caller(trial: Trial, monkeypatch: pytest
     assert "could not be recorded (ZeroDivisionError)" in repr(trial.run.log("ask"))
 
 
+@pytest.mark.filterwarnings("ignore:.*are not counted")
 @pytest.mark.parametrize("method", ["is_call", "with_usage"])
 def test_a_bug_before_the_call_lets_it_through(trial: Trial, monkeypatch: pytest.MonkeyPatch, method: str) -> None:
     monkeypatch.setattr(OpenAIChat, method, fail)
-    assert trial(Post.of(STREAMED)) == []
+    assert [call.money for call in trial(Post.of(STREAMED))] == ["not counted"]
     trial.assert_sent_as_written()
     assert "sent, but not recorded (ZeroDivisionError)" in repr(trial.run.log("ask"))
     assert trial.run.spent == Fraction(0)

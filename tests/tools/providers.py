@@ -51,6 +51,11 @@ class Handler(BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(content)
 
+    def do_CONNECT(self):
+        """As a proxy, it counts what would have left the machine."""
+        self.server.asked.append(self.path)
+        self.send_error(403)
+
     def log_message(self, *_):
         pass
 

@@ -12,7 +12,7 @@ import pytest
 
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
 from tests.tools import recipes
-from tests.tools.desk import ME, lines, result, start, suspended, until
+from tests.tools.desk import ME, lines, request, result, start, suspended, until
 from tests.tools.test_planned_actions import draft
 
 # The recipes leave their clients open, as the manuals do.
@@ -31,6 +31,13 @@ FRAMEWORKS = [
     ("CrewAI", "crewai", "sync async"),
     ("MCP with pydantic-ai", "fastmcp", "async"),
     ("MCP with the OpenAI Agents SDK", "agents", "async"),
+    ("MCP with a marked method", "fastmcp", "async"),
+    ("a tool of LangChain", "langchain", "sync async"),
+    ("a toolkit of LangChain", "langchain", "sync"),
+    ("a tool of the Agents SDK", "agents", "sync"),
+    ("a tool of pydantic-ai", "pydantic_ai", "sync"),
+    ("a toolset of pydantic-ai", "pydantic_ai", "async"),
+    ("a hook", "openai", "sync"),
 ]
 NO_TELEMETRY = "CREWAI_DISABLE_TELEMETRY HF_HUB_DISABLE_TELEMETRY OPENAI_AGENTS_DISABLE_TRACING OTEL_SDK_DISABLED"
 TICKETS = {"ticket-A": (10, 60, 900), "ticket-B": (20, 70, 800)}
@@ -57,7 +64,7 @@ def pasted(tmp_path, monkeypatch, name, module, kind):
 
 
 def test_every_recipe_of_the_manual_is_tested():
-    assert {*recipes.RECIPES, "a concurrent loop"} == {name for name, _, _ in FRAMEWORKS}
+    assert {*recipes.RECIPES, *recipes.VARIANTS} == {name for name, _, _ in FRAMEWORKS}
     assert recipes.PAGE.count("shown: a recipe") == len(recipes.RECIPES)
 
 
@@ -79,6 +86,7 @@ def test_each_approved_call_runs_once_across_a_restart_and_the_model_hears_of_a_
     def decide():
         for vote in restartable.lab.inbox():
             assert vote.step.name == "refund"
+            assert set(vote.step.arguments) == {"order", "amount"}
             amount = vote.step.arguments["amount"]
             if amount < 100:
                 vote.vote(ME, "approve", arguments={"amount": min(amount, 65)})
@@ -120,3 +128,30 @@ def test_a_dry_run_lists_each_action_and_runs_only_lookups(lab, book, pasted, mo
     planned = sorted((step.name, step.arguments["amount"], step.needs_vote) for step in run.planned_actions)
     assert planned == [("refund", 10, False), ("refund", 900, True)]
     assert (lines(book), len(run.proposals)) == ([], 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "module", "kind"), [("memory on disk", "agents", "sync")])
+@pytest.mark.parametrize("follows_recipe", [True, False])
+def test_a_session_on_disk_has_each_message_once_or_the_story_says_why_not(
+    restartable, book, pasted, monkeypatch, follows_recipe
+):
+    def start_with(text):
+        given = {"start": partial(start, restartable.lab, tickets=[{"customer": "ann", "text": text}])}
+        return runpy.run_path(str(pasted), given, "__main__")["run"]
+
+    if not follows_recipe:
+        plain = 'result = await Runner.run(agent, ticket["text"], session=SQLiteSession("ann", "sessions.db"))'
+        pasted.write_text(re.sub(r"history = .*\n.*\n.*", plain, pasted.read_text()))
+    call = ToolCall("refund", {"order": book, "amount": 60})
+    with ScriptedEndpoint(lambda prompt: "paid" if "receipt" in prompt else call, fresh_ids=True) as model:
+        monkeypatch.setenv("OPENAI_BASE_URL", model.url)
+        monkeypatch.setenv("OPENAI_API_KEY", "none")
+        suspended(run := start_with("It is broken"), "solve")
+        run = restartable.restart(run)
+        for _ in range(1 if follows_recipe else 2):  # a yes does not cover a call after another request
+            request(restartable.lab).vote(ME, "approve")
+        assert result(run, "solve") == result(start_with("Thanks"), "solve") == ["paid"]
+    assert lines(book) == ["60"]
+    assert (len(model.asked), model.asked[-1].prompt.count("It is broken")) == ((3, 1) if follows_recipe else (4, 2))
+    assert any("a session or a checkpointer" in line for line in run.story("solve")) != follows_recipe

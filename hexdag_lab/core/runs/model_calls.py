@@ -106,6 +106,11 @@ def advise_price(model: str) -> str:
     return f"hx.Lab(models=hx.Models(prices={{{model!r}: (0.1, 0.4)}}))"
 
 
+def explain_uncounted(endpoint: str) -> str:
+    text = f"Requests to {endpoint} are not counted: the budget does not limit them, and a restart pays them again"
+    return f"{text}. To have their results replayed, send them from a function with @hx.tool(read_only=True)"
+
+
 @record
 class ModelRoute:
     """An address and a model that a run has used, so that its experiments may use them too. It holds no secret.
@@ -214,6 +219,7 @@ class CallReceipt:
         cached_tokens: Those of `input_tokens` that were read from the provider's cache.
         reasoning_tokens: Those of `output_tokens` that the model has thought with.
         tools: The names of the tools that the answer asks for.
+        is_uncounted: Whether it has passed the tap. Then it has no intent and no figures, and `model` is its endpoint.
     """
 
     id: str
@@ -238,6 +244,7 @@ class CallReceipt:
     cached_tokens: int = 0
     reasoning_tokens: int = 0
     tools: tuple[str, ...] = ()
+    is_uncounted: bool = False
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:
@@ -377,6 +384,7 @@ class CallTotals(NamedTuple):
     Attributes:
         unpriced: How many have an unknown price, and so are not in `cost`.
         estimated: How many are in it with an upper bound.
+        uncounted: How many of the unpriced ones the lab could not read at all.
     """
 
     calls: int = 0
@@ -385,6 +393,7 @@ class CallTotals(NamedTuple):
     estimated: int = 0
     replayed: int = 0
     failed: int = 0
+    uncounted: int = 0
 
     def plus(self, receipt: CallReceipt, times: int = 1) -> CallTotals:
         """Return the sums with a call. With `times=-1` it is taken out."""
@@ -396,14 +405,17 @@ class CallTotals(NamedTuple):
             self.estimated + times * (receipt.is_estimate and not receipt.replayed),
             self.replayed + times * receipt.replayed,
             self.failed + times * bool(receipt.error),
+            self.uncounted + times * receipt.is_uncounted,
         )
 
     @property
     def money(self) -> str:
-        """The cost in words: "$0.41", "at most $0.41", "$0.41 + unknown" or "price unknown"."""
+        """The cost in words: "$0.41", "at most $0.41", "$0.41 + unknown", "price unknown" or "not counted"."""
         if self.unpriced and not self.cost:
-            return "price unknown"
+            return "not counted" if self.uncounted == self.unpriced else "price unknown"
         known = f"at most {dollars(self.cost)}" if self.estimated else dollars(self.cost)
+        if self.uncounted:
+            return f"{known} + {self.unpriced:,} not counted"
         return f"{known} + unknown" if self.unpriced else known
 
     def __str__(self) -> str:

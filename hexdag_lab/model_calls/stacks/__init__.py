@@ -10,6 +10,7 @@ from .dspy import hook_dspy
 from .google_genai import hook_google_genai
 from .httpx import hook_httpx
 from .requests import hook_requests
+from .uncounted import hook_aiohttp, hook_http_client
 
 STACKS: dict[str, Callable[[ModuleType], None]] = {
     "httpx": hook_httpx,
@@ -18,4 +19,6 @@ STACKS: dict[str, Callable[[ModuleType], None]] = {
     "botocore.httpsession": hook_botocore,
     "google.genai._api_client": hook_google_genai,
     "dspy._vendor.lm15.transports": hook_dspy,
+    "http.client": hook_http_client,
+    "aiohttp.client": hook_aiohttp,
 }

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial, wraps
 from typing import Any
 
 from ..exchange import CONTENT_HEADERS, AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
 from ..formats import format_of
 from ..recorder import Recorder, current_recorder, recording
+from .uncounted import note_if_paid, paid_endpoint
 
 _IN_PROCESS = ("MockTransport", "ASGITransport", "WSGITransport")
 
@@ -25,7 +27,7 @@ def _tapping(transport_for_url: Any, tapped: Any) -> Any:
         transport = transport_for_url(client, url)
         recorder = current_recorder()
         is_tapped = isinstance(transport, _TappedTransport)  # httpx2 can stand in for httpx, and is then hooked twice
-        if recorder is None or is_tapped or format_of(url.path) is None:
+        if recorder is None or is_tapped or not (format_of(url.path) or paid_endpoint(url.host, url.path)):
             return transport
         return tapped(transport, recorder)
 
@@ -44,7 +46,8 @@ class _TappedTransport:
             return BlockingResponse(got.status_code, got.headers, got.iter_bytes(), got.close, got)
 
         if not self._may_be_call(request) or (call := self._begin(request, request.read())) is None:
-            return self._transport.handle_request(request)
+            with self._passing(request):
+                return self._transport.handle_request(request)
         response = exchange(call, send)
         return self._as_httpx(response, self._blocking_stream(response))
 
@@ -55,9 +58,17 @@ class _TappedTransport:
             return AsyncResponse(got.status_code, got.headers, got.aiter_bytes(), got.aclose, got)
 
         if not self._may_be_call(request) or (call := self._begin(request, await request.aread())) is None:
-            return await self._transport.handle_async_request(request)
+            with self._passing(request):
+                return await self._transport.handle_async_request(request)
         response = await exchange_async(call, send)
         return self._as_httpx(response, self._async_stream(response))
+
+    def _passing(self, request: Any) -> AbstractContextManager[None]:
+        """Return the block in which to send a request that is not read."""
+        if type(self._transport).__name__ in _IN_PROCESS:
+            return nullcontext()
+        note_if_paid(request.method, str(request.url))
+        return recording(None)
 
     def _may_be_call(self, request: Any) -> bool:
         """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""

@@ -13,7 +13,15 @@ from ...core.base.safe_text import safe_line
 from ...core.base.screens import bundle
 from ...core.base.wording import dots_more, shortened
 from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import NO_CALLS, CallSource, CallText, CallTotals, advise_price, dollars
+from ...core.runs.model_calls import (
+    NO_CALLS,
+    CallSource,
+    CallText,
+    CallTotals,
+    advise_price,
+    dollars,
+    explain_uncounted,
+)
 from ...model_calls.formats.format import ChatMessage, ModelAnswer
 from ...model_calls.texts import CallTexts, TextReader
 from .item_list import ReadBatch
@@ -153,11 +161,11 @@ class ModelCall:
 
     @property
     def money(self) -> str:
-        """The cost in words: "$0.0031", "at most $0.04", "replayed" or "price unknown"."""
+        """The cost in words: "$0.0031", "at most $0.04", "replayed", "price unknown" or "not counted"."""
         if self.replayed:
             return "replayed"
         if self.cost is None:
-            return "price unknown"
+            return "not counted" if self._entry.receipt.is_uncounted else "price unknown"
         return f"at most {dollars(self.cost)}" if self.is_estimate else dollars(self.cost)
 
     @property
@@ -260,9 +268,12 @@ class CallList(Sequence[ModelCall]):
     @property
     def price_advice(self) -> str:
         """The line that sets the price of a model, if one is unknown; else empty."""
-        model = next((entry.receipt.model for entry in self._entries if entry.receipt.cost is None), None)
-        if model is None:
+        receipt = next((entry.receipt for entry in self._entries if entry.receipt.cost is None), None)
+        if receipt is None:
             return ""
+        model = receipt.model
+        if receipt.is_uncounted:
+            return explain_uncounted(model)
         return f"The price of {model} is unknown. Set dollars for a million tokens with {advise_price(model)}"
 
     def table(self) -> Any:

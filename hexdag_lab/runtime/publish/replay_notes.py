@@ -12,6 +12,10 @@ from .run_view import RunView
 
 CONTEXT = 40  #: characters on each side of a difference
 FIX = "Keep clocks, random values and new ids out of requests, or get them from a tool with @hx.tool(read_only=True)"
+MEMORY_FIX = (
+    "It has a message twice, as when a session or a checkpointer on disk remembers the node's earlier attempt. "
+    "Load that memory in a tool with @hx.tool(read_only=True), and save it at the end in one with @hx.tool"
+)
 
 
 def replay_notes(view: RunView, node: str) -> list[tuple[int, str]]:
@@ -40,7 +44,14 @@ def end_in_scope(view: RunView, scope: ScopeRecord) -> tuple[CallEntry, str] | N
         return None
     old, new = map(view.calls.call_of, pair)
     fact = f"replay ends: {new.caller} has sent another request than before, with unchanged code"
-    return pair[1], safe_line(f"{fact}. {_difference(old, new)}. {FIX}")
+    fix = MEMORY_FIX if _repeats_message(old, new) else FIX
+    return pair[1], safe_line(f"{fact}. {_difference(old, new)}. {fix}")
+
+
+def _repeats_message(old: ModelCall, new: ModelCall) -> bool:
+    before = list(old.messages or ())
+    now = list(new.messages or ())
+    return any(now.count(message) > before.count(message) for message in before if message["role"] == "user")
 
 
 def _first_other_call(state: RunState, scope: ScopeRecord) -> tuple[CallEntry, CallEntry] | None:

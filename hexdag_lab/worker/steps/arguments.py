@@ -39,14 +39,28 @@ _INJECTED = frozenset(
         "CancellationToken",
         "ClientSession",
         "MCPServer",
+        "ReadonlyContext",
         "RunContext",
         "RunContextWrapper",
         "Runtime",
+        "ServerTool",
+        "ToolContext",
         "ToolRuntime",
         "ToolsetTool",
     }
 )
-_FRAMEWORKS = ("agents", "autogen", "fastmcp", "hexdag_lab", "langchain", "langgraph", "mcp", "pydantic_ai")
+_FRAMEWORKS = (
+    "agents",
+    "autogen",
+    "fastmcp",
+    "google.adk",
+    "hexdag_lab",
+    "langchain",
+    "langgraph",
+    "mcp",
+    "pydantic_ai",
+    "strands",
+)
 #: LangChain injects plain strings and dicts too, which only their annotation tells from arguments.
 _INJECTED_ANNOTATIONS = ("InjectedState", "InjectedStore", "InjectedToolArg", "InjectedToolCallId", "RunnableConfig")
 

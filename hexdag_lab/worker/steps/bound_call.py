@@ -6,6 +6,7 @@ import inspect
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
@@ -18,6 +19,23 @@ from .injected import Injection
 SELF = "self"  #: the name under which the object of a bound method counts
 #: The method through which an MCP client calls all tools, and the names that it has for the tool and its arguments.
 _MCP_METHOD, _MCP_NAMES, _MCP_ARGUMENTS = "call_tool", ("tool_name", "name"), ("arguments", "tool_args")
+TOOL_NAME = "tool_name"  #: a rule can take it besides the arguments, as it may serve several tools
+ADD_TEXT = "_hexdag_lab_add_text"  #: the attribute in which the function of a framework's tool has its `AddText`
+
+AddText = Callable[[Any, str], Any]
+"""Adds a text for the model to a tool's result, or to None. Returns None if this result cannot take one."""
+
+
+@dataclass
+class ServerTool:
+    """The first argument of a function that calls any tool of a server. It names the call.
+
+    `deps` is injected data, and `schemas` has those of the tool's arguments, if the client knows them."""
+
+    name: str
+    send: Callable[[dict[str, Any]], Any]
+    deps: Any = None
+    schemas: Mapping[str, Any] = field(default_factory=dict)
 
 
 class Rejected(str):
@@ -100,7 +118,11 @@ class BoundCall:
         args: tuple[Any, ...],
         kwargs: dict[str, Any],
     ) -> None:
+        self.schemas: Mapping[str, Any] = {}
+        if args and isinstance(args[0], ServerTool):
+            name, self.schemas = args[0].name, args[0].schemas
         self.name, self.options = name, options
+        self.add_text: AddText | None = vars(function).get(ADD_TEXT) if isinstance(function, FunctionType) else None
         self.run = partial(function, *args, **kwargs)
         self._given = args, kwargs
         while isinstance(function, partial):
@@ -188,10 +210,27 @@ class BoundCall:
 
     def _call_with_some(self, callback: Callable[..., Any]) -> Any:
         parameters = inspect.signature(callback).parameters
-        if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
-            return callback(**self._flat())
-        values = {**self._values, **self._flat()}
-        return callback(**{name: values[name] for name in parameters if name in values})
+        values = {TOOL_NAME: self.name, **self._values, **self._flat()}
+        if TOOL_NAME not in self._parameters and self.add_text is not None:  # a model could make up that argument
+            values[TOOL_NAME] = self.name
+        named = {name: values[name] for name in parameters if name in values}
+        rest = next((name for name, each in parameters.items() if each.kind is each.VAR_KEYWORD), None)
+        if rest is None:
+            return callback(**named)
+        named.pop(rest, None)
+        others = self._flat() if self.add_text is None else self.own_arguments()
+        return callback(**(others | named))
+
+    def rejection(self, reasons: str) -> Any:
+        """Return what the caller of a rejected call gets."""
+        make_result = self.options.rejected or Rejected
+        return self.as_result(make_result(reasons))
+
+    def as_result(self, value: Any) -> Any:
+        """Return a text in the form that the tool's framework expects, and any other value as it is."""
+        if self.add_text is None or not isinstance(value, str):
+            return value
+        return self.add_text(None, value)
 
     def needs_vote(self, log: Callable[[str], None], warn: Callable[[str], None] = warnings.warn) -> bool:
         approve = self.options.approve
@@ -211,8 +250,8 @@ class BoundCall:
         """Call the stand-in with those arguments that it names, or else with all of them."""
         stand_in = self.options.dry_run
         assert stand_in is not None
-        if inspect.signature(stand_in).parameters.keys() <= self._flat().keys():
-            return self._call_with_some(stand_in)
+        if self.add_text is not None or inspect.signature(stand_in).parameters.keys() <= {TOOL_NAME, *self._flat()}:
+            return self.as_result(self._call_with_some(stand_in))
         args, kwargs = self._given
         return stand_in(*args, **kwargs)
 

@@ -16,6 +16,7 @@ from .bound_call import BoundCall
 _JSON_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", list: "array", dict: "object"}
 _UNIONS = (Union, UnionType)
 _UNDECLARED = (inspect.Parameter.empty, Any, object)
+_ORDERS_TO_FRAMEWORK = ("Command", "ToolReturn")  # results that a model does not read as they are
 _UNKNOWN = object()  # an annotation that cannot be evaluated
 
 
@@ -26,7 +27,9 @@ def editable_schemas(call: BoundCall, shown: str) -> str:
     for name, value in call.shown_arguments().items():
         if not _is_plain(value, as_shown.get(name)):
             continue
-        if (schema := _schema_of(call.function, call.parameter_of(name), value)) is not None:
+        if name in call.schemas:
+            schemas[name] = call.schemas[name]
+        elif (schema := _schema_of(call.function, call.parameter_of(name), value)) is not None:
             schemas[name] = schema
     return json.dumps(schemas) if schemas else ""
 
@@ -94,6 +97,8 @@ def _is_plain_type(annotation: Any) -> bool:
 
 def may_take_note(call: BoundCall) -> bool:
     """Whether a tool's result can tell a model of a correction, as far as its annotation says."""
+    if call.add_text is not None:
+        return not any(name in str(call.return_annotation) for name in _ORDERS_TO_FRAMEWORK)
     declared = _evaluated(call.function, call.return_annotation)
     kinds = get_args(declared) if get_origin(declared) in _UNIONS else (declared,)
     return all((get_origin(kind) or kind) in (*_UNDECLARED, str, dict, None, NoneType) for kind in kinds)
@@ -105,6 +110,8 @@ def corrected_result(call: BoundCall, correction: Correction, result: Any, warn:
         return call.options.edited(result, call.shown_arguments() | correction.values)
     if correction.tells_model:
         note = _note_on(correction)
+        if call.add_text is not None and (noted := call.add_text(result, note)) is not None:
+            return noted
         if result is None:
             return note
         if isinstance(result, str):

@@ -110,6 +110,8 @@ def _members(value: Any) -> Mapping[Any, Any]:
     kind = type(value)
     if isinstance(value, dict):
         return value
+    if kind.__name__ == "State" and kind.__module__.startswith("google.adk"):
+        return dict(value.to_dict())
     if not (isinstance(value, SimpleNamespace) or is_own(kind.__module__)):
         return {}
     names = getattr(kind, "__dataclass_fields__", None) or getattr(kind, "_fields", None)

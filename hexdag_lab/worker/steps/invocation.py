@@ -27,7 +27,7 @@ from ...model_calls.tickets import StepTicket
 from ...model_calls.waits import ToolEnded
 from ...pickling.pickler import made_of
 from .arguments import digest_of, text_of
-from .bound_call import SELF, BoundCall, Rejected
+from .bound_call import SELF, BoundCall
 from .corrections import corrected_result, editable_schemas, may_take_note
 from .failed_actions import with_doubt
 from .injected import answer_present_call, read_injected
@@ -346,7 +346,7 @@ class Invocation:
         if rejections[digest] > MAX_REJECTIONS:
             text = f"{self._name} was rejected, and has been called {MAX_REJECTIONS} more times with the same arguments"
             self._scope.fail(NotAllowed(text, rule="step", fix="tell the model in its prompt to accept a rejection"))
-        return await self._ending_of(partial(self._call.options.rejected or Rejected, reasons))
+        return await self._ending_of(partial(self._call.rejection, reasons))
 
 
 def _is_same_tool(one: Callable[..., Any], other: Callable[..., Any]) -> bool:

@@ -55,7 +55,7 @@ class PlannedAction(Invocation):
             self._attempt.warn_once(f"the dry_run= of {self._name} has raised {kind}")
         return ending
 
-    def _default_result(self, call: BoundCall) -> str | None:
+    def _default_result(self, call: BoundCall) -> Any:
         try:
             result = default_result(call)
         except NotAllowed as error:

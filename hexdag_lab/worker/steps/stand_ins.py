@@ -23,8 +23,10 @@ GIVE_STAND_IN = "give the tool a stand-in with hx.tool(dry_run=…)"
 MAX_DEPTH, MAX_WIDTH = 3, 100  #: of the lists and dicts in which a failed node's inputs are searched for `DONE`
 
 
-def default_result(call: BoundCall) -> str | None:
+def default_result(call: BoundCall) -> Any:
     """Return the result of an action without a stand-in. Raises `NotAllowed` if its tool declares another type."""
+    if call.add_text is not None:  # only a model reads it
+        return call.as_result(DONE)
     declared = _return_type(call.function)
     if declared is NoneType:
         return None

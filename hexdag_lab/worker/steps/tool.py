@@ -18,7 +18,7 @@ from ...new_interpreter import INSIDE
 from ...pickling.clients import is_building
 from ...pickling.patched_tools import note_marked
 from ...pickling.ship import is_async
-from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
+from .bound_call import SELF, TOOL_NAME, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .dry_guards import dry_attempts, install_guards, is_loading_dry_run
 from .dry_listing import is_dry_child
 from .dry_requests import reading
@@ -26,8 +26,9 @@ from .invocation import Invocation, closures_of_nodes
 from .planned_action import PlannedAction, plan_in_child
 from .scope import StepScope, current_scope
 from .stand_ins import GIVE_STAND_IN
+from .tool_objects import mark_object
 
-F = TypeVar("F", bound=Callable[..., Any])
+F = TypeVar("F")
 
 only_runs_nodes = threading.Event()  #: set in a worker's process, where no code of the user's is outside of a node
 
@@ -36,6 +37,7 @@ if is_dry_child():  # a program that a dry run has started
 
 
 class _Options(TypedDict, total=False):
+    name: str | None
     read_only: bool | Callable[..., Any]
     idempotent: bool
     approve: bool | Callable[..., Any]
@@ -50,9 +52,10 @@ def tool(function: F, /, **options: Unpack[_Options]) -> F: ...
 @overload
 def tool(**options: Unpack[_Options]) -> Callable[[F], F]: ...
 def tool(
-    function: Callable[..., Any] | None = None,
+    function: Any = None,
     /,
     *,
+    name: str | None = None,
     read_only: bool | Callable[..., Any] = False,
     idempotent: bool = False,
     approve: bool | Callable[..., Any] = False,
@@ -60,11 +63,14 @@ def tool(
     key: Callable[..., Any] | None = None,
     dry_run: Callable[..., Any] | None = None,
     edited: Callable[[Any, dict[str, Any]], Any] | None = None,
-) -> Callable[..., Any]:
+) -> Any:
     """Mark a function as a tool. In a run, each of its calls is recorded, and acts once.
 
     Put it directly on the function, below a framework's own decorator. Outside of a node it is the plain function,
     except that a call which needs a vote is refused, and so is any action while a dry run follows the notebook.
+
+    It also takes a tool object of LangChain, the OpenAI Agents SDK or pydantic-ai, a list of tools, or a toolset, and
+    returns a marked copy. An MCP client is marked in place. A rule for several tools can take `tool_name`.
 
     A tool cannot be a generator, and a read-only tool cannot call an action. A call that needs a vote can have 100,000
     characters of arguments, and an item that repeats a rejected call twenty times fails. If a result cannot be pickled,
@@ -89,6 +95,7 @@ def tool(
 
     Args:
         function: The tool. It keeps its signature, its docstring, and whether it is async.
+        name: The name of its calls, if that is not the function's, as in a framework's hook that runs any tool.
         read_only: Whether it changes nothing, so that it may run again: True, or a function of any of the tool's
             parameters. A call for which that function is true needs no vote. If it raises, the call is an action.
         idempotent: Whether it may run again if its outcome is unknown. See `RunContext.idempotency_key`.
@@ -109,8 +116,17 @@ def tool(
     """
     options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run, edited)
 
-    def mark(function: Callable[..., Any]) -> Callable[..., Any]:
-        marked = _wrap(function, options)
+    if name is not None and not (isinstance(name, str) and name.strip() and name.isprintable()):
+        raise SchemaError(f"hx.tool: name= must be one line of text, not {brief(name)}")
+
+    def mark(given: Any) -> Any:
+        if isinstance(given, list | tuple) and name is None:
+            return [mark(each) for each in given]
+        marked = mark_object(given, mark_function, name)
+        return mark_function(given, name) if marked is None else marked
+
+    def mark_function(function: Callable[..., Any], name: str | None) -> Callable[..., Any]:
+        marked = _wrap(function, options, name)
         if current_scope() is None:  # a node marks its tool again wherever it runs
             note_marked(marked)
         elif isinstance(function, FunctionType) and function.__closure__:
@@ -120,9 +136,9 @@ def tool(
     return mark if function is None else mark(function)
 
 
-def _wrap(function: Callable[..., Any], options: ToolOptions) -> Callable[..., Any]:
+def _wrap(function: Callable[..., Any], options: ToolOptions, given_name: str | None) -> Callable[..., Any]:
     _check_function(function)
-    name = name_of(function)
+    name = given_name or name_of(function)
     _check_options(name, function, options)
 
     # These are pickled with the user's code, and stay in stores. So they only name what does the work.
@@ -134,7 +150,9 @@ def _wrap(function: Callable[..., Any], options: ToolOptions) -> Callable[..., A
 
     wrapper = awaiting if is_async(function) else blocking
     wrapper.__name__ = wrapper.__qualname__ = name  # a partial has none
-    return wraps(function)(wrapper)
+    marked = wraps(function)(wrapper)
+    marked.__name__ = name
+    return marked
 
 
 def call_tool(
@@ -229,7 +247,8 @@ def _check_function(function: Any) -> None:
     is_frameworks = not inspect.isroutine(function) and hasattr(function, "name") and hasattr(function, "description")
     if is_frameworks:
         text = f"hx.tool needs a function, and {function.name} is a {type(function).__name__}"
-        raise SchemaError(f"{text}; put @hx.tool below the framework's decorator, directly on the function")
+        fix = "put @hx.tool below the framework's decorator, directly on the function"
+        raise SchemaError(f"{text}; {fix}. If it is not yours, call it from a function of your own, and mark that")
     if not callable(function) or isinstance(function, type | staticmethod):
         raise SchemaError(f"hx.tool needs a function, not {brief(function)}; put @hx.tool directly above its def")
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
@@ -277,5 +296,6 @@ def _check_callback(what: str, callback: Callable[..., Any], function: Callable[
     names = [*own] if owner_of(function) is None else [SELF, *own]
     for name, parameter in inspect.signature(callback).parameters.items():
         is_variadic = parameter.kind in (parameter.VAR_KEYWORD, parameter.VAR_POSITIONAL)
-        if name not in names and parameter.default is parameter.empty and not is_variadic:
-            raise SchemaError(f"{what} takes {name!r}, but the tool has only: {', '.join(names) or 'no parameters'}")
+        if name not in (*names, TOOL_NAME) and parameter.default is parameter.empty and not is_variadic:
+            text = f"{what} takes {name!r}, but the tool has only: {', '.join(names) or 'no parameters'}"
+            raise SchemaError(f"{text}. If the rule is for several tools, give {name} a default")

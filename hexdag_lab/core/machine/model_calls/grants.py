@@ -83,6 +83,7 @@ def limit_of(state: RunState, node: str = "") -> CallLimit | None:
 def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
     """Decide the report of an attempt in a run. Calls of one that no longer counts are still billed, so they count."""
     record_ends(step, m.report)
+    _record_uncounted(step, m)
     if not (m.report.intents or m.report.routes):
         return []
     rec = step.record(m.node)
@@ -95,6 +96,13 @@ def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
         note_refusal(step, replace(m, report=free), grants)
     granted = iter(grants)
     return [held.get(intent.id) or next(granted) for intent in m.report.intents]
+
+
+def _record_uncounted(step: Step, m: ms.CallsReported) -> None:
+    for receipt in m.report.receipts:
+        if receipt.is_uncounted and receipt.id not in step.state.ledger.entries:
+            source = CallSource(m.node, m.fence, worker=m.worker)
+            step.emit(ev.ModelCalled, node=m.node, version=step.state.version, source=source, call=receipt)
 
 
 def _held_back(step: Step, m: ms.CallsReported, source: CallSource) -> dict[str, CallGrant]:
