@@ -36,6 +36,7 @@ from .agents.invitation import seat_guests, share_catalog
 from .agents.seats import seats_of
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
+from .connection.pinning import pin_first
 from .dry_runs import check_may_start_real_run
 from .file_check import check_files
 from .kernel import keep_app_globals
@@ -116,6 +117,8 @@ def start(
             models=connection.models or models,
         )
         connection.surroundings.start(id_)
+        if queue is not None:
+            pin_first(connection, id_, dag)
         try:
             connection.command(id_, message)
             break

@@ -66,6 +66,8 @@ def loads(data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) ->
     Without `writable`, arrays that were read-only stay so."""
     of_code, earlier = _classes.get() or _NodeClasses({}, {})
     modules = {module for module, _ in of_code} - {"__main__"}  # a pickle may only name the classes of these
+    if (held := sent_modules.current.get()) is not None and held.is_whole:
+        modules |= held.files.keys()
     if _BY_VALUE not in data and not any(module.encode() in data for module in modules):
         if writable and _FROM_BUFFER.encode() in data:
             return _ArrayUnpickler(io.BytesIO(data), buffers, writable=True).load()
@@ -165,6 +167,8 @@ class Unpickler(_ArrayUnpickler):
             return own
         if (module, name) == (sent_modules.__name__, sent_modules.member_of.__name__):
             return lambda data, *place: self._of_node(*place) or sent_modules.member_of(data, *place)
+        if (held := sent_modules.current.get()) is not None and held.is_whole and module in held.files:
+            return self._of_node(module, name) or held.member(module, name)
         return self._of_node(module, name) or super().find_class(module, name)
 
     def _of_node(self, module: str, name: str) -> Any:

@@ -45,6 +45,7 @@ class SentModules:
         self.builtins = {**vars(builtins), "__import__": self._import}
         self.loaded: dict[str, ModuleType] = {}
         self._loading: dict[str, ModuleType] = {}
+        self.is_whole = False
         self._prepare = _prepare.get()
 
     @cached_property
@@ -55,6 +56,9 @@ class SentModules:
     @staticmethod
     def of(scope: str, data: bytes) -> SentModules:
         """Return a run's copy of some files. It lasts as long as code uses it."""
+        running = current.get()
+        if running is not None and running.is_whole and module_files.loads(data).keys() <= running.files.keys():
+            return running
         with _copies_lock:
             return _copies.get((scope, data)) or _copies.setdefault((scope, data), SentModules(scope, data))
 
@@ -124,10 +128,14 @@ class SentModules:
 
 
 @contextmanager
-def sent_modules(scope: str, data: bytes, prepare: Prepare | None = None) -> Iterator[None]:
-    """While this is active, code that is loaded imports the files that came with it. `data`: those of the attempt."""
+def sent_modules(scope: str, data: bytes, prepare: Prepare | None = None, *, is_whole: bool = False) -> Iterator[None]:
+    """While this is active, code that is loaded imports the files that came with it. `data`: those of the attempt.
+
+    With `is_whole`, all code imports these instead."""
     preparing = _prepare.set(prepare)
-    token = current.set(SentModules.of(scope, data))
+    modules = SentModules.of(scope, data)
+    modules.is_whole = is_whole
+    token = current.set(modules)
     try:
         yield
     finally:

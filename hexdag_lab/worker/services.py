@@ -49,5 +49,6 @@ class Services(NamedTuple):
     seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None
     broker: Recorder | None = None
+    is_outdated: Callable[[], bool] = lambda: False  #: whether the settings of its process have changed under it
     has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`

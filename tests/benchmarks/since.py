@@ -4,7 +4,7 @@
 
 The source of the release comes from git, and runs with the packages that are installed now. Each side has one lab with
 two workers on SQLite, which stays open; graphs have 1,000 no-op nodes. A round runs a graph once on each side, in an
-order that is drawn anew.
+order that is drawn anew. The first result is that of one node in a new process, from before its first import.
 """
 
 from __future__ import annotations
@@ -15,14 +15,16 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from zipfile import ZipFile
 
 from tests.benchmarks.page import command, machine
 
-RELEASE, NODES = "b266439c", 1_000
+RELEASE, NODES = "16c143a2", 1_000
 ROOT = Path(__file__).parents[2]
 GRAPHS = {"wide": "beside each other", "layered": "in layers of 100", "chain": "in a chain"}
 #: runs a graph for each line that it reads, and prints the seconds
@@ -40,6 +42,20 @@ if __name__ == "__main__":
             began = time.perf_counter()
             lab.start(graph(int(sys.argv[2]))).wait(600)
             print(time.perf_counter() - began, flush=True)
+"""
+FIRST_RESULT = """
+import tempfile, time
+began = time.perf_counter()
+import hexdag_lab as hx
+
+@hx.node
+def one():
+    return 1
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as home, hx.Lab(store=f"sqlite:///{home}/lab.db", workers=2) as lab:
+        assert lab.start(hx.Dag.of(one)).wait(600)["one"] == 1
+        print(time.perf_counter() - began, hx.__file__)
 """
 
 
@@ -73,14 +89,34 @@ def compared(release: Path, script: Path, graph: str, rounds: int) -> str:
         sides = [Side(source, script, graph) for source in (release, ROOT)]
         for side in sides:
             stack.callback(side.close)
-        found: list[list[float]] = [[], []]
-        for _ in range(rounds):
-            for place in random.sample((0, 1), 2):
-                found[place].append(sides[place].seconds())
+        return row(f"{NODES:,} nodes {GRAPHS[graph]}", [side.seconds for side in sides], rounds)
+
+
+def first_result(source: Path, script: Path) -> float:
+    environment = {**os.environ, "PYTHONPATH": str(source)}
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    output = subprocess.check_output([sys.executable, "-P", script], cwd=script.parent, env=environment, text=True)
+    seconds, loaded = output.strip().split(maxsplit=1)
+    assert Path(loaded).is_relative_to(source), f"{loaded} is not the source in {source}"
+    return float(seconds)
+
+
+def first_results(release: Path, script: Path, rounds: int) -> str:
+    sides = [partial(first_result, source, script) for source in (release, ROOT)]
+    for side in sides:
+        side()  # compiles its source
+    return row("the first result", sides, rounds)
+
+
+def row(what: str, sides: Sequence[Callable[[], float]], rounds: int) -> str:
+    found: list[list[float]] = [[], []]
+    for _ in range(rounds):
+        for place in random.sample((0, 1), 2):
+            found[place].append(sides[place]())
     then, now = map(statistics.median, found)
     ratios = sorted(new / old for old, new in zip(*found, strict=True))
     ratio = f"{statistics.median(ratios):.2f}x [{ratios[0]:.2f}-{ratios[-1]:.2f}]"
-    return f"| {GRAPHS[graph]} | {then * 1e3 / NODES:.2f} | {now * 1e3 / NODES:.2f} | {ratio} | <= 1.05x |"
+    return f"| {what} | {then:.2f} | {now:.2f} | {ratio} | <= 1.05x |"
 
 
 def table(rounds: int) -> str:
@@ -94,8 +130,10 @@ def table(rounds: int) -> str:
             files.extractall(release)
         script.write_text(SIDE)
         rows = [compared(release, script, graph, rounds) for graph in GRAPHS]
+        script.write_text(FIRST_RESULT)
+        rows.append(first_results(release, script, rounds))
     head = [
-        "| 1,000 nodes | last release, ms a node | now, ms a node | ratio [of a round] | target |",
+        "| graph | last release, s | now, s | ratio [of a round] | target |",
         "| --- " * 5 + "|",
     ]
     return "\n".join([f"{machine(load)}, {rounds} rounds.", "", *head, *rows])

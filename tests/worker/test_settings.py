@@ -12,7 +12,8 @@ pytestmark = pytest.mark.process
 KEY = "Zq81mVx04TgLp7Rw2"
 LIBRARY = """
 import types
-api_base, api_key, retries, mode, region, tier, session = "default", None, 0, "a", "us", "free", None
+api_base = "DEFAULT".lower()
+api_key, retries, mode, region, tier, session = None, 0, "a", "us", "free", None
 hooks, OPTIONS, flags, _inner = [], {"depth": 1}, types.SimpleNamespace(fast=False), {}
 
 class Model:
@@ -41,6 +42,7 @@ class _Registry:
     def register(self, name):
         self.names += (name,)
 
+plugins = []
 headers = _Headers()
 registry = _Registry()
 
@@ -55,6 +57,7 @@ def seen():
         base=api_base, retries=retries, mode=mode, region=region, tier=tier, hooks=hooks, depth=OPTIONS["depth"],
         lm=_inner.get("lm"),
         fast=flags.fast, timeout=Model.timeout, llm=Settings.llm.name, send=send(), headers=dict(headers),
+        plugins=plugins,
     )
 """
 SHOP = """
@@ -62,6 +65,7 @@ import dataclasses, enum, os, sqlite3
 import vendor
 
 vendor.region = "of the shop"
+vendor.plugins.append("shop")
 connection = sqlite3.connect(":memory:", check_same_thread=False)
 PID, LIMIT, TOKEN = os.getpid(), int("5"), None
 _ready, _cursor = False, None

@@ -48,9 +48,11 @@ class Setting:
         is_own: Whether the place is in one of the user's modules.
         is_plain: Whether the value can be loaded without importing a library.
         is_secret: Whether the value is a key, or plain data with one.
+        is_patch: Whether the value is a function, which may wrap the one that it replaces.
         in_place: Whether a container was changed, and not replaced.
         importers: The user's modules that assign the place when they are imported.
         by_program: Whether anything else has assigned it.
+        by_setup: Whether a node's `setup=` assigns it.
     """
 
     place: Place
@@ -60,9 +62,11 @@ class Setting:
     is_own: bool = False
     is_plain: bool = False
     is_secret: bool = False
+    is_patch: bool = False
     in_place: bool = False
     importers: tuple[str, ...] = ()
     by_program: bool = False
+    by_setup: bool = False
 
     @property
     def needs_own_worker(self) -> bool:

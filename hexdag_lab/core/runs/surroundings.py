@@ -31,6 +31,8 @@ class Surroundings:
         python: `sys.prefix`.
         pid: The id of the process.
         assigned: What the program has assigned on anything imported.
+        modules: The files of the user's modules that a version of a queue holds; None for any other run.
+        defaults: For such a version, hashes of its libraries' plain variables. To assign one of those is no change.
     """
 
     directory: str
@@ -42,12 +44,15 @@ class Surroundings:
     python: str
     pid: int
     assigned: tuple[Setting, ...] = field(default=(), repr=False)
+    modules: bytes | None = field(default=None, repr=False)
+    defaults: frozenset[str] = field(default=frozenset(), repr=False)
 
-    def described(self) -> WorkerSurroundings:
-        """Return what is needed to compare these surroundings with others."""
+    def described(self, imports: Iterable[str] = ()) -> WorkerSurroundings:
+        """Return what is needed to compare these surroundings with others. `imports`: a node's own modules."""
         variables = [_mark(name, value) for name, value in self.environment.items()]
         settings = [_mark(key, value) for values in self.settings.values() for key, value in values.items()]
         settings += [_mark(str(one.place), one.data) for one in self.assigned]
+        settings += [_mark("import", name) for name in imports]
         return WorkerSurroundings(self.directory, tuple(self.environment), (*variables, *settings))
 
     def differences(self, found: WorkerSurroundings) -> Iterator[RunNotice]:
@@ -62,7 +67,7 @@ class Surroundings:
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
                 yield _missing_settings(library, names)
-        needed = [one for one in self.assigned if one.needs_own_worker]
+        needed = [one for one in self.assigned if one.needs_own_worker and not _is_made_there(one, found)]
         yield from lost_settings(one.place for one in needed if _mark(str(one.place), one.data) not in found.marks)
 
     def not_copied(self) -> Iterator[RunNotice]:
@@ -95,6 +100,11 @@ class RunNotice:
     key: str
     text: str
     if_seeded: str = ""
+
+
+def _is_made_there(setting: Setting, worker: WorkerSurroundings) -> bool:
+    is_imported = any(_mark("import", name) in worker.marks for name in setting.importers)
+    return setting.by_setup or (is_imported and not setting.by_program)
 
 
 def lost_settings(places: Iterable[Place]) -> Iterator[RunNotice]:

@@ -14,11 +14,13 @@ from ...core.dag.dag import Dag
 from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, merge_cell
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
+from ...core.runs.pinned import SETTINGS
 from ...core.runs.run import RunStatus
 from ...core.runs.value import Kept
 from ...runtime.journal import store_schema
 from ..connection.connection import Connection
 from ..connection.owner_names import namespaces_of
+from ..connection.pinning import pin_changes
 from ..notebook.graph_update import content
 from ..notebook.live_graph import edit_status
 from ..notebook.live_inputs import value_digest
@@ -57,6 +59,11 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     kept: Mapping[str, Kept] = state.inputs
     if inputs is not None:
         kept = {key: _keep(connection, state, own, key, value) for key, value in inputs.items()}
+    # A call without the graph may come from another program, whose settings are no edit.
+    settings = state.inputs if dag is None else pin_changes(connection, name, state, dag)
+    kept = {key: value for key, value in kept.items() if key != SETTINGS}
+    if SETTINGS in settings:
+        kept = {**kept, SETTINGS: settings[SETTINGS]}
     cell = QueueContent(state.dag if dag is None else dag, kept)
     merge = merge_cell(state, cell, last.agreed, [proposal for proposal in own if _is_turned_down(proposal, last)])
     lines = list(_describe(name, merge))

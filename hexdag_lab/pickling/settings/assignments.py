@@ -70,6 +70,7 @@ class Assignments:
         self.places: dict[Place, Assignment] = {}
         self._own = own
         self._seen: set[tuple[CodeType, str, Place | None]] = set()
+        self._called: list[tuple[CodeType, dict[str, Any], str, Place | None]] = []
         self._origins = Origins(own)
         main = attributes_of(sys.modules.get("__main__"))
         if not is_library_file(str(main.get("__file__"))):
@@ -80,6 +81,8 @@ class Assignments:
         for frame in stack_from(innermost_frames().get(threading.main_thread().ident or 0) or sys._getframe()):
             if not frame.f_code.co_name.startswith("<"):
                 self._search_function(frame.f_code, frame.f_globals, _PROGRAM, None)
+        for call in self._called:  # grows during the loop; a large project would exceed the limit of recursion
+            self._search_function(*call)
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
         for text in texts_of(names):
@@ -165,7 +168,7 @@ class Assignments:
         if type(function) is FunctionType:
             for each in (function, vars(function).get("__wrapped__")):
                 if type(each) is FunctionType:
-                    self._search_function(each.__code__, each.__globals__, runner, owner)
+                    self._called.append((each.__code__, each.__globals__, runner, owner))
 
     def _place_of(self, chain: Chain, scope: _Scope) -> Place | None:
         if chain.root in scope.local:

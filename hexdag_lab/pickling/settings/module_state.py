@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
+from itertools import islice
 from types import ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -24,7 +25,7 @@ from ...core.dag.code.own_code import is_own
 from ...core.dag.code.syntax import body_of, run_at_once
 from ...core.runs.settings import Place, Step
 from .effects import lazy_names
-from .values import CONTAINERS, MISSING, SCALARS, attributes_of, is_plain, read, secrets_in, write
+from .values import CONTAINERS, MAX_PARTS, MISSING, SCALARS, attributes_of, is_plain, read, secrets_in, write
 
 MAX_DEPTH = 4  #: as in `settings.database.pool.size`
 MAX_FIELDS = 200  #: of an object or a dict with settings
@@ -37,6 +38,9 @@ class _Member(NamedTuple):
     """A member of an enum, whose class is another one after a fresh import. Stored code names this."""
 
     name: str
+
+    def __repr__(self) -> str:
+        return self.name
 
 
 def state_of(name: str, assigned: Callable[[], Collection[Place]]) -> str:
@@ -52,7 +56,7 @@ def state_of(name: str, assigned: Callable[[], Collection[Place]]) -> str:
         # What the import computes, such as a folder or the id of the process, may be right only here.
         if variable in computed and type(value) in SCALARS and place not in assigned():
             continue
-        for inner, plain in _plain_parts(place, value, lazy_names(text)):
+        for inner, plain in islice(_plain_parts(place, value, lazy_names(text)), MAX_PARTS):
             if len(data := pickle.dumps(plain)) <= MAX_BYTES:
                 state[inner.path] = data
     return b64encode(pickle.dumps(state)).decode() if state else ""
@@ -118,6 +122,13 @@ def _decoded(text: str) -> State:
     return state
 
 
+def values_in(source: str, text: str) -> State:
+    """Return a state together with the literals that the source of its module assigns."""
+    literals = _bindings_in(source)[0]
+    as_written: State = {(name,): pickle.dumps(value) for name, value in literals.items()}
+    return as_written | _decoded(text)
+
+
 def has(module: ModuleType, text: str) -> bool:
     """Return whether a module was given this state. Nothing is set on an object that stands in for a module."""
     return not issubclass(type(module), ModuleType) or _applied.get(module, {}) == _decoded(text)
@@ -131,8 +142,8 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Pla
     state, before = _decoded(text), _applied.get(module, {})
     _applied[module] = state
     undone = before.keys() - state.keys()
-    literals = _bindings_in("".join(texts_of(vars(module))))[0] if undone else {}
-    as_written: State = {(name,): pickle.dumps(value) for name, value in literals.items() if (name,) in undone}
+    literals = values_in("".join(texts_of(vars(module))), "") if undone else {}
+    as_written = {path: data for path, data in literals.items() if path in undone}
     kept = []
     for path, data in (as_written | state).items():
         if before.get(path) != data and not _set(module, path, pickle.loads(data), keeps_environment):

@@ -6,23 +6,28 @@ store, so that they also reach a leader in another process, and the next leader 
 
 from __future__ import annotations
 
+import asyncio
 import json
 import pickle
 import socket
 import time
 import zlib
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...core.base.field_types import checked
+from ...core.machine.state import RunState, Version
+from ...core.runs.attempt import Task
+from ...core.runs.pinned import pin_name, version_key, with_secrets_of
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...core.studies.terms import parent_of
 from ...ports import Pool, Store, Surrounding
 from ..journal import store_schema
 from ..journal.hmac_key import HmacKey
+from .pins import modules_of, read_pins
 
 
 class Holder(NamedTuple):
@@ -54,7 +59,9 @@ async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder |
     except (ValueError, TypeError):
         return None, value.rev
     if not hasattr(holder.surroundings, "assigned"):  # stored by release 0.7 or earlier
-        holder = holder._replace(surroundings=replace(holder.surroundings, assigned=()))
+        holder = holder._replace(
+            surroundings=replace(holder.surroundings, assigned=(), modules=None, defaults=frozenset())
+        )
     return holder, value.rev
 
 
@@ -91,6 +98,9 @@ class RunSurroundings:
         self._directories: dict[str, str] = {}
         self._notices: dict[str, dict[str, RunNotice]] = {}
         self._unwritten: set[str] = set()
+        self._latest: dict[str, Surroundings] = {}
+        self._queues: dict[str, Sequence[Version]] = {}
+        self._pinned: dict[str, dict[int, Surroundings | None]] = {}  # by queue and version, whose secrets it has
 
     def expire(self, run: str) -> None:
         """Read the surroundings of a run again before its next attempt."""
@@ -109,7 +119,37 @@ class RunSurroundings:
                     self._holders[run], self._notices[run] = holder.process, {}
                 found = holder.surroundings
                 self._directories[run] = found.directory if found.host == socket.gethostname() else ""
+                self._latest[run] = found
                 self._pool.surround(run, found)
+
+    def follow(self, run: str, state: RunState) -> None:
+        """Note the versions of a run, if it is a queue."""
+        if state.queue is not None:
+            self._queues[run] = state.versions
+        elif self._queues.pop(run, None) is not None:  # it was deleted
+            latest = self._latest.get(run)
+            for number in self._pinned.pop(run, {}):
+                if self._pool is not None and latest is not None:
+                    self._pool.surround(version_key(run, number), latest)
+
+    async def pin(self, run: str, tasks: Sequence[Task], read_code: Callable[[str], bytes]) -> None:
+        """Give the pool the surroundings that the versions of some tasks hold, if they are a queue's."""
+        if self._pool is None or run not in self._queues:
+            return
+        now, given = self._latest.get(run), self._pinned.setdefault(run, {})
+        for number in {task.version for task in tasks}:
+            if number in given and given[number] == now:
+                continue
+            versions = self._queues[run][:number]
+            pins, _ = await read_pins(self._store, run, self._hmac_key)
+            pinned = pins.get(pin_name(versions[-1].inputs))
+            if pinned is None:
+                text = f"this lab lacks the settings of v{number} of queue {run}, so it runs with those of this program"
+                self.add(run, RunNotice(text, f"{text}; call lab.queue with the graph to store them"))
+                continue
+            pinned = replace(pinned, modules=await asyncio.to_thread(modules_of, versions, pinned, read_code))
+            self._pool.surround(version_key(run, number), with_secrets_of(pinned, now or pinned))
+            given[number] = now
 
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""

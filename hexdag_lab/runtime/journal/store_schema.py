@@ -164,10 +164,15 @@ def queue_cell(run: str) -> str:
     return f"queue-cell/{run}"
 
 
+def pins(run: str) -> str:
+    """The key of the encrypted surroundings that the versions of a queue hold."""
+    return f"pins/{run}"
+
+
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
     keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices, queue_cell
-    return [key(run) for key in keys]
+    return [key(run) for key in (*keys, pins)]
 
 
 def reply_key(command: str) -> str:

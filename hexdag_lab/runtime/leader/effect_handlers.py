@@ -63,6 +63,7 @@ class EffectHandlers:
 
     def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
         """Start the effects of a step for a run. `state` and `events` show which results the pool can delete."""
+        self._surroundings.follow(run, state)
         for effect in effects:
             if isinstance(effect, ef.AskVote):  # agents can vote while the pool is still busy
                 self._desk.ask(run, effect.proposal, effect.agent)
@@ -81,6 +82,7 @@ class EffectHandlers:
 
     def release(self, run: str) -> None:
         """Let the pool delete all data of a deleted run."""
+        self._surroundings.follow(run, RunState())
         self.queues.add(run, partial(self._end, run, RunState()))
 
     async def _perform(self, run: str, effect: ef.Effect) -> None:
@@ -158,6 +160,7 @@ class EffectHandlers:
         fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]
         try:
             await self._surroundings.update(run)
+            await self._surroundings.pin(run, fit, self._shipping.code)
             await self._pool.submit(fit, self._shipping.code)
         except Exception as error:  # a pool is the edge of the world
             _log.exception("run %s: the pool did not take %s attempts", run, len(fit))

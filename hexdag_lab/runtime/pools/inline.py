@@ -28,6 +28,7 @@ from ...core.dag.dag import Dag
 from ...core.machine.effects import Answer
 from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, SlotKept, Succeeded, Suspended, Unbegun
 from ...core.runs.attempt import AttemptId, Task
+from ...core.runs.pinned import is_version_key, key_for
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
 from ...pickling.ship import is_async_code
@@ -40,6 +41,7 @@ from ...worker.process.withdrawal import Withdrawal
 from ...worker.safepoint import Answers
 from ...worker.sandbox.confine import obstacle
 from ...worker.surroundings.attempt import execute_watched
+from ...worker.surroundings.in_process import execute_pinned
 from ...worker.surroundings.process import here
 from ...worker.versions import Versions
 from .priority import FIRST, Priorities, Priority
@@ -103,6 +105,8 @@ class InlinePool:
 
     def surround(self, run: str, surroundings: Surroundings) -> None:
         self._surroundings[run] = surroundings
+        if is_version_key(run):
+            return
         if (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid()):
             if not surroundings.settings.get("sklearn"):  # the only ones that threads do not share
                 return
@@ -284,6 +288,9 @@ class InlinePool:
         self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say, world: Services
     ) -> AttemptOutcome:
         task = held.task
+        key = key_for(task, self._surroundings)
+        if task.confined is None and key != task.run:
+            return execute_pinned(task, held.code, upstream, say, world, self._surroundings[key])
         if task.confined is None:
             # Runs share their globals here: programs for the inline pool count calls in them.
             return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)

@@ -14,6 +14,7 @@ from distributed.utils import sync
 from ...core.machine.messages import Failed, SlotKept
 from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
+from ...pickling import module_files
 from ...pickling.sent_modules import sent_modules
 from ...pickling.ship import is_async_code, modules_in
 from ..context import Say
@@ -146,6 +147,11 @@ class AttemptRunner:
             return saved(self._folder, surroundings)
         return None
 
+    def _held_modules(self, surroundings: str) -> bytes | None:
+        if self._folder and surroundings.startswith(FILE_PREFIX):
+            return saved(self._folder, surroundings).modules
+        return None
+
     def _runs_beside(self, task: Task, seat: SlotClaim) -> bool:
         """Whether an attempt starts although async ones hold the slot. Dask cannot move it any more, and it must not
         wait for them while another worker is idle. But it cannot have other surroundings than theirs."""
@@ -193,6 +199,9 @@ class AttemptRunner:
         scope = f"{self._topic}/{task.run}"
         files = modules_in(code)
         wanted = self._wanted(surroundings)
+        held = self._held_modules(surroundings)
+        if held is not None:  # code that two versions have in common must not share what it has imported
+            scope, files = f"{scope}/{surroundings}", held
         with self._lock:
             joins = bool(self._running)
             if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:
@@ -205,11 +214,15 @@ class AttemptRunner:
                     _process().assigned.apply(files, say)
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
-                say(here(of_main_thread=False).described())
+                say(here(of_main_thread=False).described(module_files.loads(files)))
             for notice in wanted.not_copied() if wanted else ():
                 say(notice)
             has_files = wanted is not None or self._topic in labs_here
-            with nullcontext() if has_files else sent_modules(scope, files, partial(prepare_sent, None)):
+            with (
+                nullcontext()
+                if has_files
+                else sent_modules(scope, files, partial(prepare_sent, None), is_whole=bool(held))
+            ):
                 return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)
         finally:
             self._leave(world.seat)

@@ -66,7 +66,7 @@ def _load_and_walk(task: Task, say: Say, world: Services) -> None:
     calls.private_stages = frozenset(stage.name for stage in stages if stage.is_private)
     calls.may_have_acted = True  # so a case waits for money in place
     steps = AttemptSteps(task, calls, world.withdrawal, {}, None, calls.link.complain, is_private=False)
-    walker = CaseWalker(task, stages, calls)
+    walker = CaseWalker(task, stages, calls, world.is_outdated)
     seat = world.seat
     try:
         if seat is not None and seat.slots is not None:
@@ -83,7 +83,10 @@ def _load_and_walk(task: Task, say: Say, world: Services) -> None:
 class CaseWalker:
     """Runs cases on an event loop. The attempt's reporting thread takes its news, and brings it further cases."""
 
-    def __init__(self, task: Task, stages: list[LoadedStage], calls: AttemptCalls) -> None:
+    def __init__(
+        self, task: Task, stages: list[LoadedStage], calls: AttemptCalls, is_outdated: Callable[[], bool]
+    ) -> None:
+        self._is_outdated, self._was_outdated = is_outdated, False
         self._task, self._stages, self._calls = task, stages, calls
         self._at_once = ASYNC_AT_ONCE if any(stage.is_async for stage in stages) else OTHERS_AT_ONCE
         if task.requires:  # as in a map, they would all use one GPU
@@ -236,7 +239,7 @@ class CaseWalker:
         )
 
     def _is_closing(self) -> bool:
-        if self._calls.waits.why_stopped:
+        if self._calls.waits.why_stopped or self._was_outdated:
             return True
         has_had_turn = self._first_lease_at is not None and time.monotonic() >= self._first_lease_at + MIN_TURN
         return self._is_needed_elsewhere and has_had_turn and not self.why_keeps_slot()
@@ -249,9 +252,15 @@ class CaseWalker:
         for held in map(self._held.pop, allowed.gone):
             if not held.has_left and any(stage.name not in held.results for stage in self._stages):
                 self._stop(held)
+        if allowed.new and self._is_outdated():
+            self._was_outdated = True
+            self._request_report()
         for case in allowed.new:
             held = self._held[case.key] = HeldCase(case, self._task)
-            self._call_soon(partial(self._leased.put_nowait, held))
+            if self._was_outdated:  # the next walker gets the case
+                held.has_left = True
+            else:
+                self._call_soon(partial(self._leased.put_nowait, held))
 
     def _stop(self, held: HeldCase) -> None:
         held.stop("its case was cancelled, or goes on elsewhere")

@@ -54,7 +54,7 @@ class AppliedSettings:
             return
         while self._applied:
             setting, (module, restore) = self._applied.popitem()
-            self._aside[self._scope, setting] = _Applied(module, _snapshot(module, setting))
+            self._aside[self._scope, setting] = _Applied(module, snapshot(module, setting))
             restore()
         for key in list(self._aside)[:-MAX_PUT_ASIDE]:
             del self._aside[key]
@@ -108,12 +108,17 @@ class AppliedSettings:
         return is_new
 
     def _begin(self, module: ModuleType, setting: Setting) -> None:
-        self._applied[setting] = _Applied(module, _snapshot(module, setting))
+        self._applied[setting] = _Applied(module, snapshot(module, setting))
         earlier = self._aside.pop((self._scope, setting), None)
+        is_repeatable = not (setting.in_place or setting.is_patch)
         if earlier is not None and earlier.module is module:
             earlier.restore()
-        elif setting.by_program or not any(map(_is_loading, setting.importers)):
+        elif setting.by_program or is_repeatable or not any(map(self._is_coming, setting.importers)):
             self._set(module, setting)
+
+    def _is_coming(self, module: str) -> bool:
+        """Whether a module's own statements are going to run. They must not append or wrap a second time."""
+        return _is_loading(module) or (module in self._files and module not in sys.modules)
 
     def _set(self, module: ModuleType, setting: Setting) -> None:
         if not _assign(module, setting, self._scope):
@@ -173,7 +178,7 @@ def _assign(module: ModuleType, setting: Setting, scope: str) -> bool:
     return True
 
 
-def _snapshot(module: ModuleType, setting: Setting) -> Callable[[], None]:
+def snapshot(module: ModuleType, setting: Setting) -> Callable[[], None]:
     """Return a function that gives a place its present value again."""
     *path, step = setting.place.path
     owner = read(module, path)

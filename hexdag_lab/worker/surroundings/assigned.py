@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import io
+import logging
 import pickle
 import re
 import sys
+import threading
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import cached_property
+from hashlib import sha256
+from types import FunctionType, ModuleType
 from typing import Any
 
 from ...core.base.secrets import is_secret_name
@@ -24,21 +29,30 @@ from ...pickling.ship import own_modules, pack_value
 from .. import model_settings
 
 MAX_BYTES = 200_000  #: of one setting; a larger value is data, or a local model
+MAX_DEPTH = 3  #: of the objects in a setting that are compared by their fields
 #: A worker itself runs on these, or `settings` and `process` copy their state.
 _OF_THE_PROCESS = re.compile(
     rf"({THIS}|__main__|IPython|ipykernel|asyncio|builtins|dask|distributed|logging|matplotlib|os|pylab|sys|warnings"
     r"|pandas\.options)\b"
 )
 _OF_A_SERVER = re.compile(r"(?i)url|uri|base|host|endpoint|server|proxy|addr|dsn|key|token|secret|pass|auth|pin\b")
+_TELLS_APART = re.compile(r"name|model(_name|_id)?|api_base|base_url")
+_FILLED_BY_USE = re.compile(r"_\w*|history|usage")
 _WORD = re.compile(r"[A-Za-z_-]{0,20}")
 _MODEL = re.compile(r"[\w./-]{1,80}")
 
 
-def read() -> tuple[Setting, ...]:
-    """Return the settings of this process. An object comes before what was assigned on it."""
+def read(known: Iterable[Setting] = ()) -> tuple[Setting, ...]:
+    """Return the settings of this process. An object comes before what was assigned on it.
+
+    The places of `known` settings are read too, although the code that assigned them may be gone."""
     own = own_modules()
     settings = []
-    for place, how in Assignments(own).places.items():
+    places = Assignments(own).places
+    for old in known:
+        if old.data and not places.get(old.place, Assignment()).has_run:
+            places[old.place] = Assignment(in_place=old.in_place, by_program=True)
+    for place, how in places.items():
         if not _OF_THE_PROCESS.match(str(place)) and (setting := _setting(place, how, place.module in own)):
             settings.append(setting)
     return tuple(sorted(settings, key=lambda setting: len(setting.place.path)))
@@ -46,7 +60,14 @@ def read() -> tuple[Setting, ...]:
 
 def _setting(place: Place, how: Assignment, is_own: bool) -> Setting | None:
     importers = tuple(sorted(how.importers))
-    blank = Setting(place, is_own=is_own, in_place=how.in_place, importers=importers, by_program=how.by_program)
+    blank = Setting(
+        place,
+        is_own=is_own,
+        in_place=how.in_place,
+        importers=importers,
+        by_program=how.by_program,
+        by_setup=how.by_setup,
+    )
     lost = replace(blank, is_lost=how.has_run and not how.by_setup)
     if CALLED in place.path:
         return lost if is_cached_result(place) else None
@@ -61,22 +82,46 @@ def _setting(place: Place, how: Assignment, is_own: bool) -> Setting | None:
         value = next(kind(value) for kind in CONTAINERS if isinstance(value, kind))  # or it might travel by name
     model_settings.note_secrets(place.name, value)
     if is_plain(value) and len(data := pickle.dumps(value)) <= MAX_BYTES:
-        secrets = list(secrets_in(place.name, value))
-        return replace(blank, data=data, shown=_shown(value, secrets), is_plain=True, is_secret=bool(secrets))
+        is_secret = any(secrets_in(place.name, value))
+        return replace(blank, data=data, shown=shown_value(place.name, value), is_plain=True, is_secret=is_secret)
     if place.package in sys.stdlib_module_names:  # a patch of `time.sleep` would also be one for Dask
         return lost
     try:
         with _left_intact(value):
             _check_size(value)
-            digest = FullDigest((value,), Reading()).digest().hex()[:12]
-            return replace(blank, data=pack_value((value,), str(place)), shown=f"<{type(value).__name__} {digest}>")
+            data = pack_value((value,), str(place))
+        return replace(blank, data=data, shown=_shown_object(value), is_patch=type(value) is FunctionType)
     except Exception:  # pickles run users' code
         return lost
 
 
-def _shown(value: Any, secrets: list[str]) -> str:
+def _shown_object(value: Any) -> str:
+    fields = [(name, item) for name, item in attributes_of(value).items() if type(item) is str and item]
+    named = [f"{name}={shown_value(name, item)}" for name, item in fields if _TELLS_APART.fullmatch(name)]
+    digest = sha256(ascii(_content(value, MAX_DEPTH)).encode()).hexdigest()[:12]
+    return f"<{' '.join([type(value).__name__, *named, digest])}>"
+
+
+def _content(value: Any, depth: int) -> object:
+    """Return what tells two settings apart. Using an object fills its private fields, so of those only texts count."""
+    fields = attributes_of(value)
+    if isinstance(value, list | tuple) and depth:
+        return [_content(item, depth - 1) for item in value]
+    if not depth or not fields or isinstance(value, (FunctionType, type, ModuleType, *CONTAINERS)):
+        return FullDigest((value,), Reading()).digest()
+    content = {"": type(value).__qualname__}
+    for name, item in sorted(fields.items()):
+        if type(item).__name__ in ("str", "URL"):
+            content[name] = str(item)
+        elif not _FILLED_BY_USE.fullmatch(name) and not isinstance(getattr(type(value), name, None), cached_property):
+            content[name] = ascii(_content(item, depth - 1))
+    return content
+
+
+def shown_value(name: str, value: Any) -> str:
+    """Return a plain value as a text without secrets."""
     text = repr(sorted(value, key=repr) if type(value) in (set, frozenset) else value)
-    for secret in secrets:
+    for secret in secrets_in(name, value):
         text = text.replace(repr(secret)[1:-1], without_secret(secret))
     return text
 
@@ -86,9 +131,16 @@ def _left_intact(value: Any) -> Iterator[None]:
     """Put back the attributes that a `__getstate__` deletes from the live object, as that of LlamaIndex does."""
     spaces = [attributes_of(value), getattr(value, "__pydantic_private__", None)]
     copies = [(space, dict(space)) for space in spaces if type(space) is dict]
+    thread = threading.get_ident()
+
+    def is_of_other_thread(record: logging.LogRecord) -> bool:
+        return record.thread != thread
+
+    logging.root.addFilter(is_of_other_thread)  # it also logs each of them, at each start of a run
     try:
         yield
     finally:
+        logging.root.removeFilter(is_of_other_thread)
         for space, copy in copies:
             space.update({name: copy[name] for name in copy.keys() - space.keys()})
 

@@ -9,7 +9,7 @@ import socket
 import sys
 import tempfile
 import time
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
 from functools import cache, lru_cache
 from hashlib import sha256
@@ -20,10 +20,12 @@ from types import ModuleType
 import psutil
 
 from ...core.dag.code.own_code import package_of
+from ...core.runs.settings import Setting
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...pickling.ship import is_own
 from . import assigned, settings
 from .applied import AppliedSettings
+from .held_modules import HeldModules, is_held
 
 FILE_PREFIX = "surroundings-"
 #: prefixes of variables that IPython, pytest and libraries set for themselves
@@ -34,13 +36,13 @@ _NOT_THE_USERS = (
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
 
-def here(*, of_main_thread: bool = True, has_program: bool = True) -> Surroundings:
+def here(*, of_main_thread: bool = True, has_program: bool = True, known: Iterable[Setting] = ()) -> Surroundings:
     """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`.
 
-    Without `has_program`, its code is not searched for assignments."""
+    Without `has_program`, its code is not searched for assignments. `known` is for `assigned.read`."""
     environment, at_start = dict(os.environ), _environment_at_start()
     names = {name for name in environment.keys() | at_start.keys() if not name.startswith(_NOT_THE_USERS)}
-    assignments = assigned.read() if has_program else ()
+    assignments = assigned.read(known) if has_program else ()
     listed = settings.read(of_main_thread=of_main_thread)
     for setting in assignments:
         if setting.by_program or setting.importers:
@@ -96,6 +98,7 @@ class WorkerProcess:
 
     def __init__(self) -> None:
         self._initial = here(has_program=False)
+        self._held = HeldModules()
         self.assigned = AppliedSettings()
         self._current: Surroundings | None = None
         self._variables: dict[object, object] = {}
@@ -111,6 +114,7 @@ class WorkerProcess:
         other, self._current = wanted is not self._current, wanted
         self.assigned.leave_for(wanted.assigned, scope)
         if other:
+            self._held.serve(wanted.modules or b"")
             end_joblib_pool()
         if other or _raw_environment() != self._variables:
             set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
@@ -239,6 +243,6 @@ def _file(module: ModuleType) -> str:
 
 def _changed_at(module: ModuleType) -> int:
     try:
-        return Path(file).stat().st_mtime_ns if (file := _file(module)) else 0
+        return Path(file).stat().st_mtime_ns if (file := _file(module)) and not is_held(module) else 0
     except OSError:
         return 0

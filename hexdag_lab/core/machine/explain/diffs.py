@@ -22,6 +22,7 @@ from ...dag.tidying import Tidying
 from ...proposals.proposal import Proposal
 from ...runs.experiment import BASELINE, CONTROL
 from ...runs.inputs import taken
+from ...runs.pinned import SETTINGS
 from ...runs.run import Outcome
 from ...runs.value import Kept
 from ..state import RunState
@@ -202,6 +203,10 @@ def _add_inputs(differ: Differ, old: Mapping[str, Kept], new: Mapping[str, Kept 
     for name, kept in sorted(new.items()):
         was = old.get(name)
         if was is not None and kept is not None and was.sha256 == kept.sha256:
+            continue
+        if name == SETTINGS and values and all(one is None or is_json(one) for one in (was, kept)):
+            before, after = (str(json.loads(one.inline)) if one and one.inline else "" for one in (was, kept))
+            differ.section("settings", before, after)
             continue
         texts = [f"inputs[{quoted(name)}] = {value_text(name, one, values)}" if one else "" for one in (was, kept)]
         differ.section(f"inputs/{name}", texts[0], texts[1] + "  # changed" * (texts[0] == texts[1]))

@@ -13,6 +13,7 @@ from typing import Any
 
 from ....core.runs.attempt import Task
 from ....core.runs.bundle import KindMeasure, bundled
+from ....core.runs.pinned import key_for
 from ....core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
 from ....pickling.ship import is_async_code
 from ....ports import ReadCode
@@ -44,13 +45,13 @@ class TaskBuilder:
 
     def single(self, task: Task, upstream: list[Any], code: ReadCode) -> tuple[Any, ...]:
         """The task of one attempt; `upstream`: the keys or futures of its inputs in the pool."""
-        payload = pickle.dumps((task, self._connection.blobs, self._surroundings.name(task.run)), protocol=5)
+        payload = pickle.dumps((task, self._connection.blobs, self._surroundings.name(task)), protocol=5)
         return run_task, self._topic, payload, self._shipped(code(task.code), task.code), *upstream
 
     def bundle(self, key: str, group: Sequence[Task], code: ReadCode) -> tuple[Any, ...]:
         """The task of a bundle. It contains the code of each function once."""
         kinds = {reference: number for number, reference in enumerate(dict.fromkeys(task.code for task in group))}
-        tasks = tuple((task, kinds[task.code], self._surroundings.name(task.run)) for task in group)
+        tasks = tuple((task, kinds[task.code], self._surroundings.name(task)) for task in group)
         # The key is pickled, because Dask would take a plain one for a dependency.
         payload = pickle.dumps((key, tasks, self._connection.blobs), protocol=5)
         return run_bundle, self._topic, payload, [self._shipped(code(kind), kind) for kind in kinds]
@@ -140,8 +141,9 @@ class PoolSurroundings:
             self._wanted[run] = surroundings
             self._names.pop(run, None)
 
-    def name(self, run: str) -> str:
-        """Return the name of a run's surroundings; empty if it has none."""
+    def name(self, task: Task) -> str:
+        """Return the name of a task's surroundings; empty if it has none."""
+        run = key_for(task, self._wanted)
         wanted, folder = self._wanted.get(run), self._connection.private_folder
         if wanted is None:
             return ""

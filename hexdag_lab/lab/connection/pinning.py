@@ -1,0 +1,74 @@
+"""Stores the settings, modules and environment of this process for a version of a queue: see `core.runs.pinned`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...core.base.errors import Refused
+from ...core.dag.dag import Dag
+from ...core.machine.state import RunState
+from ...core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
+from ...core.runs.surroundings import Surroundings
+from ...core.runs.value import Kept
+from ...pickling import module_files
+from ...ports import CommitRefused
+from ...runtime.artifacts.pins import Pins, blobs_of, codes_of, encrypt_pins, files_in, read_pins
+from ...runtime.journal import store_schema
+from ...worker.surroundings import drift
+from ...worker.surroundings.process import here
+from .connection import Connection
+
+
+def pin_first(connection: Connection, run: str, dag: Dag) -> None:
+    """Store what a queue with this shipped graph begins with."""
+    if connection.in_store(lambda store: store.get(store_schema.summary(run))) is not None:
+        return  # another process was first, and the start is going to be refused
+    now = here()
+    files = drift.files_now(files_in(codes_of(blobs_of(dag), connection.shipping.code)), now)
+    _write(connection, run, {FIRST: _pinned(now, files)}, _read(connection, run)[1])
+
+
+def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> dict[str, Kept]:
+    """Return the input that gives a version with this graph the surroundings of this process; none for the first."""
+    connection.surroundings.update(run)  # a new key needs no proposal
+    shipping = connection.shipping
+    running = files_in(codes_of(blobs_of(state.dag), shipping.code))
+    codes = codes_of(blobs_of(shipping.dag(dag)), shipping.code)
+    while True:
+        pins, revision = _read(connection, run)
+        now = here(known=pins[FIRST].assigned if pins else ())
+        first = pins.get(FIRST) or _pinned(now, running)  # an imported queue has none
+        first_files = running | module_files.loads(first.modules or b"")  # with those that later nodes have added
+        pins[FIRST] = replace(first, modules=module_files.dumps(first_files))
+
+        files = drift.files_now(first_files, now)
+        code = drift.searchable(codes, files_in(codes) | files)
+        lines = [*drift.process_changes(first, now, code), *drift.module_changes(first_files, files, now)]
+        inputs = {SETTINGS: shipping.keep("\n".join(lines))} if lines else {}
+
+        # Only the variables that the proposal shows may change.
+        shown = drift.changed_variables(first, now, code)
+        environment = {name: value for name, value in first.environment.items() if name not in shown}
+        environment |= {name: value for name, value in now.environment.items() if name in shown}
+        pins.setdefault(pin_name(inputs), _pinned(replace(now, environment=environment), files))
+        if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
+            return inputs
+
+
+def _pinned(now: Surroundings, files: drift.Files) -> Surroundings:
+    # The plain state of any other module comes with the node that first uses it.
+    assigned = [one for one in now.assigned if not one.is_own or one.needs_own_worker or one.place.module in files]
+    return replace(now, assigned=tuple(assigned), modules=module_files.dumps(files), defaults=drift.library_defaults())
+
+
+def _read(connection: Connection, run: str) -> tuple[Pins, int]:
+    return connection.in_store(lambda store: read_pins(store, run, connection.shipping.key))
+
+
+def _write(connection: Connection, run: str, pins: Pins, revision: int) -> bool:
+    key, data = store_schema.pins(run), encrypt_pins(pins, run, connection.shipping.key)
+    if len(data) > connection.store.limits.value:
+        text = f"the settings and modules of the versions of queue {run} are too large for the lab's store"
+        raise Refused(text, rule="too-large", fix="install large modules as a package, or use SQLite or Redis")
+    outcome = connection.in_store(lambda store: store.commit({key: revision}, {key: data}))
+    return not isinstance(outcome, CommitRefused)

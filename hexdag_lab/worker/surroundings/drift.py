@@ -1,0 +1,136 @@
+"""Tells how this process differs from the surroundings that a version of a queue holds."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import re
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from difflib import unified_diff
+from hashlib import sha256
+from types import ModuleType
+
+from ...core.base.secrets import is_secret_name
+from ...core.dag.code.identity.clients.history import texts_of
+from ...core.dag.code.secrets import masked_code
+from ...core.runs.pinned import held_variables, is_only_secret
+from ...core.runs.settings import Place, Setting
+from ...core.runs.surroundings import Surroundings
+from ...pickling import module_files
+from ...pickling.module_files import ModuleFile
+from ...pickling.settings import module_state
+from ...pickling.settings.library_globals import is_library
+from ...pickling.settings.values import SCALARS, attributes_of
+from .assigned import shown_value
+
+Files = Mapping[str, ModuleFile]
+
+MAX_SHOWN = 300  #: characters of a value
+_UNSET = "(not set)"
+#: Clients read such variables by themselves, so the user's code need not name them.
+_OF_A_CLIENT = re.compile(r"(?i)\w*_(URL|URI|BASE|ENDPOINT|HOST|PROXY|REGION|PROFILE|MODEL)|TZ")
+
+
+def changed_variables(old: Surroundings, now: Surroundings, code: bytes) -> list[str]:
+    """Return the variables that differ, are no secrets, and may be read by some code or by its libraries."""
+    before, after = held_variables(old.environment), held_variables(now.environment)
+
+    def is_read(name: str) -> bool:
+        is_for_library = name in (*now.changed, *old.changed) and name.partition("_")[0].lower().encode() in code
+        return bool(_OF_A_CLIENT.fullmatch(name)) or os.fsencode(name) in code or is_for_library
+
+    return sorted(name for name in before | after if before.get(name) != after.get(name) and is_read(name))
+
+
+def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterator[str]:
+    """Yield a line for each difference in what all threads of a process share."""
+    if old.directory != now.directory and old.host == now.host:
+        yield f"the working directory is {now.directory}"
+    variables = held_variables(now.environment)
+    for name in changed_variables(old, now, code):
+        yield _line(f"os.environ[{name!r}]", repr(variables[name]) if name in variables else _UNSET)
+    before, after = _shown_settings(old), _shown_settings(now)
+    secret = {str(setting.place) for setting in (*old.assigned, *now.assigned) if is_only_secret(setting)}
+    defaults = {
+        str(setting.place) for setting in now.assigned if str(setting.place) not in before and _is_default(setting, old)
+    }
+    for name in sorted((before | after).keys() - secret - defaults):
+        if before.get(name) != after.get(name):
+            yield _line(name, after.get(name, _UNSET))
+
+
+def _shown_settings(surroundings: Surroundings) -> dict[str, str]:
+    shown = {str(one.place): one.shown for one in surroundings.assigned if one.data and one.needs_own_worker}
+    for library, values in surroundings.settings.items():
+        for name, data in values.items():
+            if data and library != "matplotlib" and not name.startswith("display.") and not is_secret_name(name):
+                shown[f"{library}.{name}"] = f"<{_digest(data)}>"
+    return shown
+
+
+def library_defaults() -> frozenset[str]:
+    """Return hashes of the plain variables of the libraries that the script or notebook has imported."""
+    marks = set()
+    for module in list(attributes_of(sys.modules.get("__main__")).values()):
+        if type(module) is ModuleType and is_library(module.__name__):
+            for name, value in list(vars(module).items()):
+                if type(value) in SCALARS and not name.startswith("_"):
+                    marks.add(_mark(Place(module.__name__, (name,)), pickle.dumps(value)))
+    return frozenset(marks)
+
+
+def _mark(place: Place, data: bytes) -> str:
+    return _digest(str(place).encode() + data)
+
+
+def _is_default(setting: Setting, old: Surroundings) -> bool:
+    """Whether a setting was put back to what it was. For a library that was imported later, its text tells."""
+    if _mark(setting.place, setting.data) in old.defaults:
+        return True
+    text = "".join(texts_of(attributes_of(sys.modules.get(setting.place.module))))
+    return setting.is_plain and module_state.values_in(text, "").get(setting.place.path) == setting.data
+
+
+def module_changes(old: Files, new: Files, now: Surroundings, *, only_assigned: bool = False) -> Iterator[str]:
+    """Yield the lines that show the edits of the user's modules, and the changes of their plain state."""
+    assigned = [setting.place for setting in now.assigned]
+    for name, file in new.items():
+        if name not in old:
+            continue
+        if file.text != old[name].text:
+            yield f"the module {name} was edited ({_digest(file.text.encode())}):"
+            texts = (masked_code(one.text).splitlines() for one in (old[name], file))
+            yield from (f"    {line}" for line in list(unified_diff(*texts, n=1, lineterm=""))[2:])
+        before = module_state.values_in(file.text, old[name].state)
+        for path, data in module_state.values_in(file.text, file.state).items():
+            place, value = Place(name, path), pickle.loads(data)
+            is_assigned = any(Place(one.module, one.path[: len(path)]) == place for one in assigned)
+            is_same = path in before and (before[path] == data or pickle.loads(before[path]) == value)
+            # A module that had not been imported had no state to compare with.
+            if not is_same and (is_assigned or (path in before and not only_assigned)):
+                yield _line(str(place), shown_value(place.name, value))
+
+
+def _line(name: str, value: str) -> str:
+    if len(value) > MAX_SHOWN:
+        value = f"{value[:MAX_SHOWN]}… ({_digest(value.encode())})"
+    return f"{name} = {value}"
+
+
+def _digest(data: bytes) -> str:
+    return sha256(data).hexdigest()[:12]
+
+
+def files_now(files: Files, now: Surroundings) -> dict[str, ModuleFile]:
+    """Return some modules as this process has them. One that it has not imported keeps its state."""
+    found = module_files.with_state(module_files.collect(files, {}), lambda: [one.place for one in now.assigned])
+    for name, file in files.items():
+        if name not in found or (name not in sys.modules and found[name].text == file.text):
+            found[name] = file
+    return dict(sorted(found.items()))
+
+
+def searchable(codes: Iterable[bytes], files: Files) -> bytes:
+    """Return packed code and the texts of its modules, in which to look for the names of variables."""
+    return b"\n".join([*codes, *(file.text.encode() for file in files.values())])
