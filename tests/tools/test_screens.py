@@ -254,7 +254,7 @@ def ask_whether_done(lab, seat="12A"):
 
 def test_a_card_says_what_was_done_before_and_a_person_supplies_a_result(lab, screen_of):
     run, row = ask_whether_done(lab, "z" * 3000)
-    assert "off the record" in row["why_person"]
+    assert "differs from what was done" in row["why_person"]
     assert row["done_before"][0].startswith("book_seat(seat='zzz")
     screen = screen_of(only=run)
     (asked,) = until(lambda: screen.parts.get("questions"))

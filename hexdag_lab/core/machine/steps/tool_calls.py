@@ -265,7 +265,9 @@ class AnnouncedCall(AnnouncedStep):
             return self.intent.id
         # For another case it is another call. But the steps inside it are on record under the old key.
         has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes
-        if not (self.intent.has_inputs_of(old.intent) or has_steps):
+        first = self.step.state.steps.entries.get(old.origin, old)  # if it was done, "it failed" must not reuse its key
+        is_same_case = self.intent.has_inputs_of(old.intent)
+        if first.state == "done" or not (is_same_case or has_steps):
             return self.intent.id
         # An API refuses a known key with other values. If the last try may have acted, it is right to.
         if _corrected(old.intent) != _corrected(self.intent) and not (old.may_have_acted or has_steps):
