@@ -15,6 +15,7 @@ from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import NewCase, QueueTerms, StageResult
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, Models
@@ -43,6 +44,18 @@ REFUND = StepIntent("s1", StepPlace(), "action", "refund")
 TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenDict())
 
 SENTENCES = [
+    (ev.QueueTermsSet(1, 0.0, QueueTerms("tickets"), "ada"), "ada changed the options of the queue"),
+    (ev.CasesAdded(1, 0.0, (NewCase("T1", result("T1"), ""),), "ada"), "ada added 1 case: T1"),
+    (ev.CasesAdded(1, 0.0, (), "ada", ("T1",)), "T1 came again with another value, which is not handled"),
+    (ev.WalkerChanged(1, 0.0, 1, 2, "lost", "w1"), "worker w1 was lost; its cases of v2 wait for another"),
+    (ev.LoadDue(1, 0.0, 2), "the workers may try again to load v2"),
+    (ev.CasesLeased(1, 0.0, ("T1",), 1, 2), ""),
+    (ev.CasesMoved(1, 0.0, ("T1",), "asking"), ""),
+    (ev.StageEnded(1, 0.0, "T1", "solve", 2, StageResult("absent")), ""),
+    (ev.CaseEnded(1, 0.0, "T1", 2, "done"), "case T1 is done, on v2"),
+    (ev.CaseEnded(1, 0.0, "T1", 2, "failed", "solve", Failure("OSError", "x")), "case T1 failed in solve: OSError: x"),
+    (ev.CaseEnded(1, 0.0, "T1", 0, "cancelled", by="ada"), "case T1 was cancelled by ada"),
+    (ev.CaseRetried(1, 0.0, "T1", "ada"), "ada retries case T1"),
     (ev.RunStarted(1, 0.0, "r", DAG, FrozenDict(), Majority(), (), "ada", "ada"), "run r started by ada"),
     (ev.RunAttached(1, 0.0, "lab", ("fit",)), "another controller resumes the run"),
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),

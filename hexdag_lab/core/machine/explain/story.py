@@ -19,6 +19,7 @@ from ...runs.region import clock
 from .. import events as ev
 from ..proposals.tool_voters import visible_to
 from ..state import RunState
+from .case_story import CaseEvent, about_cases
 from .dry_runs import marked
 from .step_story import StepEvent, about_step
 from .turns import about_turn
@@ -78,6 +79,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(about_turn(event))
     if isinstance(event, StepEvent):
         return safe_line(about_step(event))
+    if isinstance(event, CaseEvent):
+        return safe_line(about_cases(event))
     if isinstance(event, ev.NodePaced):
         return safe_line(f"{event.node} is {event.pace or 'no longer paced'}")
     if isinstance(event, ev.CallRefused):
@@ -143,6 +146,8 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
             return True
         case ev.RunFinished() | ev.RunWoken() | ev.RunClosed():
             return True
+        case ev.CaseEnded():
+            return event.stage == node
     return bool(event.node == node)
 
 

@@ -16,12 +16,14 @@ from ...dag.node import NodeSpec
 from ...proposals.proposal import MEANING
 from ...runs.region import LABEL, regions_of
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from ...runs.steps import StepPlace
 from ..budget.budget_requests import paused
 from ..execution.attempts import capable, cut_off
 from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
 from ..execution.holds import held_by
 from ..execution.readiness import current_wave
 from ..model_calls.cost_guard import open_holds, why_held
+from ..queues.table import graph_of, is_stage, queue_of
 from ..state import AgentHold, RunState
 from ..steps.announced import is_decided
 from ..steps.record import StepEntry
@@ -35,7 +37,8 @@ ENDED = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED, Nod
 def why(state: RunState, node: str, fixes: Mapping[str, str] = FrozenDict()) -> str | None:
     """Why a node does not move; None while it moves or is done. Of a result that its code has not made in this run:
     where it is from. `fixes`: advice by rule, for a reader who cannot call Python."""
-    text = _why(state, node, fixes)
+    explain = _why_stage if is_stage(state, node) else _why
+    text = explain(state, node, fixes)
     return text and safe(text)
 
 
@@ -71,18 +74,59 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
     return _held_by_agent(state, node, rec) or _held_up(state, node, rec)
 
 
+def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | None:
+    """A stage waits for cases, and never for the stage above it."""
+    queue, graph = queue_of(state), graph_of(state)
+    if state.status is RunStatus.PAUSED:
+        return paused(state, fixes)
+    if state.status is not RunStatus.RUNNING:
+        return "the queue has ended"
+    if decisions := _open_decisions(state, stage):
+        return decisions
+    if queue.count("running", stage):
+        pace = state.nodes[stage].items.pace
+        return None if pace is None else str(pace)
+    if obstacle := why_no_case_begins(state):
+        return obstacle
+    if queue.count("waiting", "" if stage == graph.stages[0] else stage):
+        return "its cases wait for their turn" if state.slots else "there are no workers yet"
+    return "waits for cases"
+
+
+def why_no_case_begins(state: RunState) -> str:
+    """Return what is wrong with the newest version of a queue, or what it still needs; empty if it is ready."""
+    if (unloadable := queue_of(state).unloadable.get(str(state.version))) is not None:
+        return f"v{state.version} cannot be loaded on {_names(sorted(unloadable.workers))}: {unloadable.failure}"
+    missing = [name for name in graph_of(state).needed if not state.nodes[name].passed]
+    if not missing:
+        return ""
+    reason = why(state, missing[0])
+    return f"new cases wait for {_names(missing)}" + (f" ({missing[0]}: {reason})" if reason else "")
+
+
+def _open_decisions(state: RunState, node: str) -> str:
+    waiting = [entry for entry in state.steps.waiting_in(node) if not is_decided(state, entry.request)]
+    if not waiting:
+        return ""
+    if approval := _needs_approval(state, waiting):
+        return approval
+    first = waiting[0].intent
+    who = [] if first.place.item is None else [_item_at(first.place)]
+    if first.kind != "question":
+        who.append(first.name)
+    text = f"{': '.join(who)} {_undecided(state, waiting[0].request)}".lstrip()
+    return text if len(waiting) == 1 else f"{text}; {len(waiting):,} decisions are open"
+
+
+def _item_at(place: StepPlace) -> str:
+    return f"{'case' if place.stage else 'item'} {place.item!r}"
+
+
 def _waits_in_place(state: RunState, node: str, fixes: Mapping[str, str]) -> str:
     """For a node of which some steps wait: the oldest request, or else the money or the action that they wait for."""
     steps = state.steps
-    if waiting := [entry for entry in steps.waiting_in(node) if not is_decided(state, entry.request)]:
-        if approval := _needs_approval(state, waiting):
-            return approval
-        first = waiting[0].intent
-        who = [] if first.place.item is None else [f"item {first.place.item!r}"]
-        if first.kind != "question":
-            who.append(first.name)
-        text = f"{': '.join(who)} {_undecided(state, waiting[0].request)}".lstrip()
-        return text if len(waiting) == 1 else f"{text}; {len(waiting):,} decisions are open"
+    if decisions := _open_decisions(state, node):
+        return decisions
     if node in state.ledger.refused and state.status is RunStatus.PAUSED:
         return paused(state, fixes)
     for entry in map(steps.entries.__getitem__, steps.running):
@@ -100,7 +144,7 @@ def _needs_approval(state: RunState, waiting: Sequence[StepEntry]) -> str:
     count = sum(entry.intent.name == first.name and entry.request in state.proposals for entry in waiting)
     voters = needed_for(state, proposal).words()
     approval = f"approval from {voters}" if voters else "approval"
-    which = proposal.id if first.place.item is None else f"{proposal.id} for item {first.place.item!r}"
+    which = proposal.id if first.place.item is None else f"{proposal.id} for {_item_at(first.place)}"
     if count == 1:
         text = f"a call of {first.name} needs {approval} ({which})"
     else:

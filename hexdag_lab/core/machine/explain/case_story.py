@@ -1,0 +1,70 @@
+"""The events of a queue in sentences. The routine moves of a case have none, since there are thousands."""
+
+from __future__ import annotations
+
+from ...base.wording import counted, first_few
+from .. import events as ev
+
+MAX_KEYS = 3  #: that a sentence lists
+
+CaseEvent = (
+    ev.QueueTermsSet
+    | ev.CasesAdded
+    | ev.WalkerChanged
+    | ev.LoadDue
+    | ev.CasesLeased
+    | ev.CasesMoved
+    | ev.StageEnded
+    | ev.CaseEnded
+    | ev.CaseRetried
+)
+
+
+def about_cases(event: CaseEvent) -> str:
+    match event:
+        case ev.QueueTermsSet():
+            return f"{event.by} changed the options of the queue"
+        case ev.CasesAdded():
+            return _about_arrivals(event)
+        case ev.WalkerChanged():
+            return _about_walker(event)
+        case ev.LoadDue():
+            return f"the workers may try again to load v{event.version}"
+        case ev.StageEnded() if event.result.failure is not None:
+            return f"case {event.key} goes on after an error in {event.node}: {event.result.failure}"
+        case ev.CaseEnded():
+            return _about_end(event)
+        case ev.CaseRetried():
+            return f"{event.by} retries case {event.key}"
+    return ""
+
+
+def _about_arrivals(event: ev.CasesAdded) -> str:
+    parts = []
+    if keys := [case.key for case in event.cases]:
+        how = " as done" if event.done else ""
+        parts.append(f"{event.by} added {counted(len(keys), 'case')}{how}: {first_few(keys, MAX_KEYS)}")
+    if event.changed:
+        parts.append(f"{first_few(event.changed, MAX_KEYS)} came again with another value, which is not handled")
+    return "; ".join(parts)
+
+
+def _about_walker(event: ev.WalkerChanged) -> str:
+    worker = f"worker {event.worker}" if event.worker else "a worker"
+    match event.change:
+        case "lost":
+            return f"{worker} was lost; its cases of v{event.version} wait for another"
+        case "unfit":
+            return f"{worker} cannot load v{event.version}: {event.failure}"
+    return ""
+
+
+def _about_end(event: ev.CaseEnded) -> str:
+    where = f" in {event.stage}" if event.stage else ""
+    match event.state:
+        case "failed":
+            return f"case {event.key} failed{where}: {event.failure}"
+        case "cancelled":
+            by = f" by {event.by}" if event.by else ""
+            return f"case {event.key} was cancelled{where}{by}"
+    return f"case {event.key} is done, on v{event.version}"
