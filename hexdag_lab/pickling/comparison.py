@@ -21,7 +21,7 @@ from ..core.base.wording import first_few
 from ..core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
 from ..core.dag.code.references import cells_of, is_own_code, own_variables
 from .clients import ClientNotBuilt
-from .global_objects import Part, tool_options, walk_globals
+from .global_objects import ObjectPart, tool_options, walk_globals
 from .node_setup import advise_setup
 
 MAX_PARTS = 10_000  #: of one global
@@ -50,7 +50,7 @@ class Fact(NamedTuple):
     digest: str
 
 
-class Difference(NamedTuple):
+class CopyDifference(NamedTuple):
     text: str
     is_fatal: bool
 
@@ -59,10 +59,10 @@ class CopyDiffers(ClientNotBuilt):
     """A worker's copy of a global is not what the notebook or script has."""
 
 
-def facts_of(code: Any, setup: Any, is_copied: Callable[[Part], bool], rebuilt: Collection[int]) -> list[Fact]:
+def facts_of(code: Any, setup: Any, is_copied: Callable[[ObjectPart], bool], rebuilt: Collection[int]) -> list[Fact]:
     """Return the facts of the globals that some code reaches. `rebuilt` has the ids of those that are built again."""
 
-    def enters(part: Part) -> bool:
+    def enters(part: ObjectPart) -> bool:
         return _is_entered(part) and is_copied(part)
 
     # What `setup=` reaches it may configure, but no mark may get lost.
@@ -80,14 +80,14 @@ def facts_of(code: Any, setup: Any, is_copied: Callable[[Part], bool], rebuilt: 
     return facts
 
 
-def _is_entered(part: Part) -> bool:
+def _is_entered(part: ObjectPart) -> bool:
     kind = type(part.value)
     is_namespace = kind is dict and "__builtins__" in part.value
     is_cache = part.depth > 0 and "cache" in part.name.lower()
     return not (is_namespace or is_cache or kind is ModuleType or kind.__name__.endswith("ConnectionPool"))
 
 
-def _fact_of(variable: str, part: Part, *, with_state: bool) -> Fact | None:
+def _fact_of(variable: str, part: ObjectPart, *, with_state: bool) -> Fact | None:
     value = part.value
     if type(value) in _NUMBERS and not with_state:  # most parts, so this saves time
         return None
@@ -108,7 +108,7 @@ def _fact_of(variable: str, part: Part, *, with_state: bool) -> Fact | None:
     return None
 
 
-def _is_in_object(part: Part) -> bool:
+def _is_in_object(part: ObjectPart) -> bool:
     """Plain data is always copied exactly."""
     return any(is_instance(holder.value) for holder in part.holders())
 
@@ -135,7 +135,7 @@ def compare(code: Any, facts: Iterable[Fact]) -> list[str]:
     for fact in facts:
         by_variable.setdefault(fact.variable, []).append(fact)
     warnings = []
-    compared: list[Part] = []
+    compared: list[ObjectPart] = []
     for parts in walk_globals(code, _is_entered, 2 * MAX_PARTS):  # with room for parts that come in another order
         variable = parts[0].name
         copy = {part.path: part for part in parts}
@@ -153,7 +153,7 @@ def compare(code: Any, facts: Iterable[Fact]) -> list[str]:
     return list(dict.fromkeys(warnings))
 
 
-def _differences(facts: list[Fact], copy: dict[str, Part]) -> Iterator[Difference]:
+def _differences(facts: list[Fact], copy: dict[str, ObjectPart]) -> Iterator[CopyDifference]:
     lost_state = []
     for fact in facts:
         part = copy.get(fact.path)
@@ -170,17 +170,17 @@ def _differences(facts: list[Fact], copy: dict[str, Part]) -> Iterator[Differenc
             yield _setting_difference(fact, part, _NONE if found is None else found.shown)
     if lost_state:
         text = f"it is built again, without what has changed {first_few(lost_state, 3)} since"
-        yield Difference(f"{text}. If the node needs that, {advise_setup(facts[0].variable)}", is_fatal=False)
+        yield CopyDifference(f"{text}. If the node needs that, {advise_setup(facts[0].variable)}", is_fatal=False)
 
 
-def _setting_difference(fact: Fact, part: Part, shown: str) -> Difference:
+def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDifference:
     if fact.kind == "address" and (variable := _variable_behind(shown, fact.shown)):
-        return Difference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
+        return CopyDifference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
     text = f"`{fact.path}` is {shown} there, not {fact.shown}"
     if shown == fact.shown:
         text = f"`{fact.path}` is another address at {shown}"
     may_be_set_on_first_use = part.value is None and part.name.startswith(("_", "last"))
-    return Difference(text, is_fatal=not may_be_set_on_first_use)
+    return CopyDifference(text, is_fatal=not may_be_set_on_first_use)
 
 
 def _variable_behind(address: str, original: str) -> str:
@@ -195,15 +195,15 @@ def _variable_behind(address: str, original: str) -> str:
     return ""
 
 
-def _tool_differences(fact: Fact, found: Fact | None, copy: dict[str, Part]) -> Iterator[Difference]:
+def _tool_differences(fact: Fact, found: Fact | None, copy: dict[str, ObjectPart]) -> Iterator[CopyDifference]:
     tool = f"the tool {fact.shown} (`{fact.path}`)"
     if found is not None and found.shown == fact.shown:
-        yield Difference(f"{tool} has other rules there", is_fatal=True)
+        yield CopyDifference(f"{tool} has other rules there", is_fatal=True)
     elif not _is_marked_elsewhere(fact, copy) and not _is_made_on_first_use(fact, copy):
-        yield Difference(f"{tool} is missing there, or has lost its mark", is_fatal=True)
+        yield CopyDifference(f"{tool} is missing there, or has lost its mark", is_fatal=True)
 
 
-def _is_marked_elsewhere(fact: Fact, copy: dict[str, Part]) -> bool:
+def _is_marked_elsewhere(fact: Fact, copy: dict[str, ObjectPart]) -> bool:
     """A framework may keep its tools in another order, or under random ids."""
     in_its_place = copy[fact.path].value if fact.path in copy else None
     if inspect.isroutine(in_its_place) and getattr(in_its_place, "__name__", "") == fact.shown:
@@ -212,11 +212,11 @@ def _is_marked_elsewhere(fact: Fact, copy: dict[str, Part]) -> bool:
     return any(tool is not None and (tool.shown, tool.digest) == (fact.shown, fact.digest) for tool in tools)
 
 
-def _is_made_on_first_use(fact: Fact, copy: dict[str, Part]) -> bool:
+def _is_made_on_first_use(fact: Fact, copy: dict[str, ObjectPart]) -> bool:
     """Return whether the copy lacks the whole attribute in which the tool lies, as after `self.agent = None`."""
     steps = re.findall(r"\[.*?\]|\.?\w+", fact.path)
     for count in range(1, len(steps)):
         part = copy.get("".join(steps[:count]))
         if part is None or part.value is None:
-            return steps[count - 1].startswith(".")
+            return str(steps[count - 1]).startswith(".")
     return False

@@ -20,16 +20,16 @@ MAX_DEPTH = 20
 _NOT_ENTERED = frozenset({THIS, "asyncio", "logging", "threading", "numpy", "pandas", "opentelemetry"})
 
 
-class Part(NamedTuple):
+class ObjectPart(NamedTuple):
     """A value with its `path`, such as "agent.tools[0]". `name` is the last attribute or key in that."""
 
     path: str
     name: str
     value: Any
-    holder: Part | None = None
+    holder: ObjectPart | None = None
     depth: int = 0
 
-    def holders(self) -> Iterator[Part]:
+    def holders(self) -> Iterator[ObjectPart]:
         """Yield the parts that lead to this one, from the nearest to its global."""
         part = self.holder
         while part is not None:
@@ -37,9 +37,9 @@ class Part(NamedTuple):
             part = part.holder
 
 
-def walk_globals(code: Any, enters: Callable[[Part], bool], max_parts: int) -> Iterator[list[Part]]:
+def walk_globals(code: Any, enters: Callable[[ObjectPart], bool], max_parts: int) -> Iterator[list[ObjectPart]]:
     """Yield the parts of some code, and then those of each global that it reaches. A global comes before its parts."""
-    roots = [Part("", "", code)]
+    roots = [ObjectPart("", "", code)]
     seen = set[tuple[str, int]]()
     for root in roots:  # grows during the loop
         parts = parts_of(root, enters, max_parts)
@@ -49,21 +49,21 @@ def walk_globals(code: Any, enters: Callable[[Part], bool], max_parts: int) -> I
             for name, value in _variables_of(function, enters):
                 if type(value) not in SCALARS and (name, id(value)) not in seen:
                     seen.add((name, id(value)))
-                    roots.append(Part(name, name, value))
+                    roots.append(ObjectPart(name, name, value))
 
 
-def _variables_of(function: FunctionType, enters: Callable[[Part], bool]) -> Iterator[tuple[str, Any]]:
+def _variables_of(function: FunctionType, enters: Callable[[ObjectPart], bool]) -> Iterator[tuple[str, Any]]:
     for name, value in globals_of(function).items():
         if name.startswith("__"):
             continue
         if type(value) is not ModuleType:
             yield name, value
-        elif is_own(value.__name__) and enters(Part(name, name, value)):
+        elif is_own(value.__name__) and enters(ObjectPart(name, name, value)):
             for member in sorted(names_in_code(function) & vars(value).keys()):
                 yield f"{name}.{member}", vars(value)[member]
 
 
-def parts_of(root: Part, enters: Callable[[Part], bool], max_parts: int) -> list[Part]:
+def parts_of(root: ObjectPart, enters: Callable[[ObjectPart], bool], max_parts: int) -> list[ObjectPart]:
     """Return a value and its parts, the nearest first."""
     parts = [root]
     seen = set[int]()
@@ -74,7 +74,7 @@ def parts_of(root: Part, enters: Callable[[Part], bool], max_parts: int) -> list
             continue
         seen.add(id(part.value))
         for step, name, value in _contents(part.value):
-            parts.append(Part(part.path + step, name, value, part, part.depth + 1))
+            parts.append(ObjectPart(part.path + step, name, value, part, part.depth + 1))
     return parts
 
 

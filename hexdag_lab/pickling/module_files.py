@@ -16,7 +16,7 @@ from typing import NamedTuple
 from ..core.dag.code.own_code import THIS, is_library_file
 from ..core.dag.code.packages import file_of, place_of, spec_of_module
 from ..core.dag.code.references import codes_in
-from ..core.runs.settings import Place
+from ..core.runs.settings import SettingPlace
 from .settings.module_state import state_of
 
 NEVER_OWN = frozenset({"__main__", THIS, *sys.stdlib_module_names})
@@ -73,7 +73,9 @@ def collect(names: Iterable[str], known: Mapping[str, ModuleFile]) -> dict[str, 
     return {name: file for name, file in sorted(found.items()) if name.partition(".")[0] not in compiled}
 
 
-def with_state(files: Mapping[str, ModuleFile], assigned: Callable[[], Collection[Place]]) -> dict[str, ModuleFile]:
+def with_state(
+    files: Mapping[str, ModuleFile], assigned: Callable[[], Collection[SettingPlace]]
+) -> dict[str, ModuleFile]:
     """Add the state of those modules that are imported. `assigned` returns the places that the program assigns."""
     return {name: file._replace(state=file.state or state_of(name, assigned)) for name, file in files.items()}
 

@@ -62,7 +62,7 @@ from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .comparison import Fact, compare, facts_of
-from .global_objects import Part
+from .global_objects import ObjectPart
 from .loop_connections import separate_by_loop
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
@@ -692,7 +692,7 @@ def _pickled(
 
 
 def _is_copied(
-    modules: Collection[str], left_out: Collection[tuple[str, str]], named: Collection[int], part: Part
+    modules: Collection[str], left_out: Collection[tuple[str, str]], named: Collection[int], part: ObjectPart
 ) -> bool:
     """Whether a worker gets a part from the pickle, and not from an import or from `setup=`."""
     if id(part.value) in named:

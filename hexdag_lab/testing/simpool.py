@@ -167,7 +167,9 @@ class SimPool:
             return
         if isinstance(grants := said.content, Grants):
             attempt.passed, run = said.number, attempt.run
-            self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._run_items(attempt, run, grants.items))
+            allowed = grants.items
+            assert isinstance(allowed, int | ItemLease)
+            self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._run_items(attempt, run, allowed))
         elif said.go_on:
             attempt.passed, run = said.number, attempt.run
             self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._walk(attempt, run))

@@ -120,7 +120,8 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
         defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
-        discussion=Discussion(e.goal), dry_run=e.dry_run, queue=e.queue and QueueState(e.queue, e.fence),
+        discussion=Discussion(e.goal), dry_run=e.dry_run,
+        queue=None if e.queue is None else QueueState(e.queue, e.fence),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)

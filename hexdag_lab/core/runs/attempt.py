@@ -91,7 +91,7 @@ class Task(NamedTuple):
     avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     goal: str = ""  # of the run, if an agent runs the node
     dry_run: DryRun | None = None  # None: its run is real
-    stages: tuple[Stage, ...] = ()  # of a walker, which runs the cases of a queue
+    stages: tuple[StageTask, ...] = ()  # of a walker, which runs the cases of a queue
     stage_codes: tuple[bytes, ...] = ()  # their code, which the leader adds
 
     @property
@@ -112,7 +112,7 @@ class Task(NamedTuple):
         return self.fence > 0 and self.confined is None
 
 
-class Stage(NamedTuple):
+class StageTask(NamedTuple):
     """What a walker is told about one stage.
 
     Attributes:

@@ -73,7 +73,7 @@ class StageResult:
 
 
 @wide
-class Case(NamedTuple):
+class CaseRecord(NamedTuple):
     """The row of one case.
 
     Attributes:
@@ -152,7 +152,7 @@ class WalkerReport:
 class CaseLeases(NamedTuple):
     """The reply to a walker: the cases that it lacks, and the keys of those that it no longer holds."""
 
-    new: tuple[Case, ...] = ()
+    new: tuple[CaseRecord, ...] = ()
     gone: tuple[str, ...] = ()
 
 

@@ -13,7 +13,7 @@ from functools import lru_cache
 
 from ..base.secrets import HIDDEN, has_key_or_login, is_named_secret, is_secret_name
 from .attempt import Task
-from .settings import Setting, without_secret
+from .settings import AssignedSetting, without_secret
 from .surroundings import Surroundings
 from .value import Kept
 
@@ -59,7 +59,7 @@ def _held_text(name: str, value: str) -> str:
     return without_secret(value) if is_secret else value
 
 
-def is_only_secret(setting: Setting) -> bool:
+def is_only_secret(setting: AssignedSetting) -> bool:
     return setting.is_secret and setting.shown == repr(HIDDEN)
 
 
@@ -75,7 +75,7 @@ def with_secrets_of(pinned: Surroundings, now: Surroundings) -> Surroundings:
         if is_only_secret(setting) or (setting.is_secret and old is not None and old.shown == setting.shown):
             assigned[setting.place] = setting
         elif old is None and not setting.is_own:  # a later node may assign it, and no other run must see that
-            assigned[setting.place] = Setting(setting.place)
+            assigned[setting.place] = AssignedSetting(setting.place)
 
     settings = {library: dict(values) for library, values in pinned.settings.items()}
     for library, values in now.settings.items():

@@ -1,4 +1,4 @@
-"""`Setting`: a value that a program has put into something that it imported, and the `Place` of that value."""
+"""`AssignedSetting`: a value that a program has put into something that it imported, and its `SettingPlace`."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from typing import NamedTuple
 
 from ..base.secrets import HIDDEN
 
-Step = str | tuple[str | int]
+PathStep = str | tuple[str | int]
 """The name of an attribute, or a key in a tuple of its own."""
 
 
-class Place(NamedTuple):
-    """A module and a path in it: `shop.limits["day"]` is `Place("shop", ("limits", ("day",)))`."""
+class SettingPlace(NamedTuple):
+    """A module and a path in it: `shop.limits["day"]` is `SettingPlace("shop", ("limits", ("day",)))`."""
 
     module: str
-    path: tuple[Step, ...] = ()
+    path: tuple[PathStep, ...] = ()
 
     def __str__(self) -> str:
         steps = (f".{step}" if isinstance(step, str) else f"[{step[0]!r}]" for step in self.path)
@@ -32,12 +32,12 @@ class Place(NamedTuple):
         last = self.path[-1]
         return last if isinstance(last, str) else str(last[0])
 
-    def below(self, *steps: Step) -> Place:
-        return Place(self.module, (*self.path, *steps))
+    def below(self, *steps: PathStep) -> SettingPlace:
+        return SettingPlace(self.module, (*self.path, *steps))
 
 
 @dataclass(frozen=True, slots=True)
-class Setting:
+class AssignedSetting:
     """A place with its value.
 
     Attributes:
@@ -55,7 +55,7 @@ class Setting:
         by_setup: Whether a node's `setup=` assigns it.
     """
 
-    place: Place
+    place: SettingPlace
     data: bytes = field(default=b"", repr=False)
     shown: str = ""
     is_lost: bool = False

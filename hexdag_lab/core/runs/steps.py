@@ -133,7 +133,7 @@ class StepIntent:
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""
         if self.place.stage and other.place.stage:  # a case never gets another value
-            return self.place.item == other.place.item
+            return bool(self.place.item == other.place.item)
         if self.params and other.params and self.params != other.params:
             return False
         if self.subject and other.subject and self.subject != other.subject and not self.is_keyed:

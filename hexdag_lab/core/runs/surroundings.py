@@ -11,7 +11,7 @@ from hashlib import sha256
 
 from ..base.codec import record
 from ..base.wording import first_few
-from .settings import Place, Setting
+from .settings import AssignedSetting, SettingPlace
 
 MOST_NAMES = 5  #: that one sentence lists
 NOT_COPIED = b""  #: in place of the pickle of a setting that has none
@@ -43,7 +43,7 @@ class Surroundings:
     host: str
     python: str
     pid: int
-    assigned: tuple[Setting, ...] = field(default=(), repr=False)
+    assigned: tuple[AssignedSetting, ...] = field(default=(), repr=False)
     modules: bytes | None = field(default=None, repr=False)
     defaults: frozenset[str] = field(default=frozenset(), repr=False)
 
@@ -102,12 +102,12 @@ class RunNotice:
     if_seeded: str = ""
 
 
-def _is_made_there(setting: Setting, worker: WorkerSurroundings) -> bool:
+def _is_made_there(setting: AssignedSetting, worker: WorkerSurroundings) -> bool:
     is_imported = any(_mark("import", name) in worker.marks for name in setting.importers)
     return setting.by_setup or (is_imported and not setting.by_program)
 
 
-def lost_settings(places: Iterable[Place]) -> Iterator[RunNotice]:
+def lost_settings(places: Iterable[SettingPlace]) -> Iterator[RunNotice]:
     """Yield a notice for each module with settings that a worker lacks."""
     names: dict[str, list[str]] = {}
     for place in places:

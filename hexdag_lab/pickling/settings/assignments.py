@@ -22,9 +22,9 @@ from typing import Any, NamedTuple
 from ...core.base.thread_frames import innermost_frames, stack_from
 from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import is_library_file
-from ...core.runs.settings import Place
+from ...core.runs.settings import SettingPlace
 from . import effects
-from .effects import CALLED, Chain, Effects
+from .effects import CALLED, Chain, CodeEffects
 from .library_globals import home_of
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read
 
@@ -37,7 +37,7 @@ _RUNS_ON_IMPORT = re.compile(r"^(?:[\w.]+\(|for )", re.M)
 
 
 @dataclass
-class Assignment:
+class SettingAssignment:
     """Who assigns a place; see `Setting`. `is_call`: the place is a function that was called to configure something."""
 
     is_call: bool = False
@@ -56,7 +56,7 @@ class _Scope(NamedTuple):
     """Where some code finds its variables. `local` has None for one that is nothing imported."""
 
     names: dict[str, Any]
-    local: Mapping[str, Place | None]
+    local: Mapping[str, SettingPlace | None]
 
 
 # Who runs some code, if not the import of a module
@@ -67,11 +67,11 @@ class Assignments:
     """Searches the script or the cells, the user's modules `own`, and the functions that those call."""
 
     def __init__(self, own: Mapping[str, ModuleType]) -> None:
-        self.places: dict[Place, Assignment] = {}
+        self.places: dict[SettingPlace, SettingAssignment] = {}
         self._own = own
-        self._seen: set[tuple[CodeType, str, Place | None]] = set()
-        self._called: list[tuple[CodeType, dict[str, Any], str, Place | None]] = []
-        self._origins = Origins(own)
+        self._seen: set[tuple[CodeType, str, SettingPlace | None]] = set()
+        self._called: list[tuple[CodeType, dict[str, Any], str, SettingPlace | None]] = []
+        self._origins = NameOrigins(own)
         main = attributes_of(sys.modules.get("__main__"))
         if not is_library_file(str(main.get("__file__"))):
             self._search_top_level(main, _PROGRAM)
@@ -88,7 +88,7 @@ class Assignments:
         for text in texts_of(names):
             self._search(effects.of_text(text, runner == _PROGRAM), _Scope(names, {}), runner)
 
-    def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, owner: Place | None) -> None:
+    def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, owner: SettingPlace | None) -> None:
         if is_library_file(code.co_filename) or (code, runner, owner) in self._seen:
             return
         self._seen.add((code, runner, owner))
@@ -98,7 +98,7 @@ class Assignments:
             scope = _Scope(names, {**scope.local, code.co_varnames[0]: owner})
         self._search(body, scope, runner)
 
-    def _enter(self, body: Effects, outer: _Scope) -> _Scope:
+    def _enter(self, body: CodeEffects, outer: _Scope) -> _Scope:
         local = {**outer.local, **dict.fromkeys(body.local)}
         local |= {name: _absolute(place, outer.names) for name, place in body.imports.items()}
         scope = _Scope(outer.names, local)
@@ -107,7 +107,7 @@ class Assignments:
                 local[name] = self._place_of(chain, scope)
         return scope
 
-    def _search(self, body: Effects, scope: _Scope, runner: str) -> None:
+    def _search(self, body: CodeEffects, scope: _Scope, runner: str) -> None:
         for chain in (*body.changes, *_computed_changes(body, scope.names)):
             place = self._place_of(chain, scope)
             if place is not None and place.path and not self._is_internal(place, chain, scope, runner):
@@ -120,7 +120,7 @@ class Assignments:
             if function.changes or function.functions or function.setups:
                 self._search(function, self._enter(function, scope), _NOBODY)
 
-    def _is_internal(self, place: Place, chain: Chain, scope: _Scope, runner: str) -> bool:
+    def _is_internal(self, place: SettingPlace, chain: Chain, scope: _Scope, runner: str) -> bool:
         """Whether a module only builds itself, or fills a cache of its own."""
         if place.module != scope.names.get("__name__"):
             return False
@@ -128,8 +128,8 @@ class Assignments:
             return True
         return any(place.name in effects.lazy_names(text) for text in texts_of(scope.names))
 
-    def _note(self, place: Place, runner: str) -> Assignment:
-        assignment = self.places.setdefault(place, Assignment())
+    def _note(self, place: SettingPlace, runner: str) -> SettingAssignment:
+        assignment = self.places.setdefault(place, SettingAssignment())
         if runner == _PROGRAM:
             assignment.by_program = True
         elif runner == _SETUP:
@@ -158,7 +158,7 @@ class Assignments:
             function = _peek(self._own[place.module], place)
             owner = place._replace(path=place.path[:-1])
         elif call.root not in scope.local:
-            function = _peek(scope.names.get(call.root), Place("", call.path))
+            function = _peek(scope.names.get(call.root), SettingPlace("", call.path))
         else:
             return
         if type(function) is MethodType:
@@ -170,7 +170,7 @@ class Assignments:
                 if type(each) is FunctionType:
                     self._called.append((each.__code__, each.__globals__, runner, owner))
 
-    def _place_of(self, chain: Chain, scope: _Scope) -> Place | None:
+    def _place_of(self, chain: Chain, scope: _Scope) -> SettingPlace | None:
         if chain.root in scope.local:
             start = scope.local[chain.root]
         else:
@@ -178,18 +178,18 @@ class Assignments:
         return None if start is None else _in_last_module(start.below(*chain.path))
 
 
-class Origins:
+class NameOrigins:
     """Tells where global variables were imported from. `own` names the user's modules."""
 
     def __init__(self, own: Mapping[str, ModuleType]) -> None:
         self._own = own
-        self._bindings: dict[int, tuple[dict[str, Place], dict[str, Chain]]] = {}
+        self._bindings: dict[int, tuple[dict[str, SettingPlace], dict[str, Chain]]] = {}
 
-    def of(self, name: str, names: dict[str, Any], *, follows_alias: bool = True) -> Place | None:
+    def of(self, name: str, names: dict[str, Any], *, follows_alias: bool = True) -> SettingPlace | None:
         """Return where the value of a global is found by importing; None if the script or notebook has made it."""
         value = names.get(name, MISSING)
         if issubclass(type(value), ModuleType):
-            return Place(str(attributes_of(value).get("__name__")))
+            return SettingPlace(str(attributes_of(value).get("__name__")))
         if value is MISSING:
             return None
         imports, aliases = self._bindings_of(names)
@@ -200,11 +200,11 @@ class Origins:
         if place is not None and type(value) not in SCALARS and (is_cached_result(place) or value_at(place) is value):
             return place
         module = str(names.get("__name__"))
-        return home_of(value) or (Place(module, (name,)) if module in self._own else None)
+        return home_of(value) or (SettingPlace(module, (name,)) if module in self._own else None)
 
-    def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, Place], dict[str, Chain]]:
+    def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, SettingPlace], dict[str, Chain]]:
         if id(names) not in self._bindings:
-            imports, aliases = self._bindings[id(names)] = dict[str, Place](), dict[str, Chain]()
+            imports, aliases = self._bindings[id(names)] = dict[str, SettingPlace](), dict[str, Chain]()
             for text in texts_of(names):
                 body = effects.of_text(text, names.get("__name__") == _PROGRAM)
                 imports |= {name: _absolute(place, names) for name, place in body.imports.items()}
@@ -212,12 +212,12 @@ class Origins:
         return self._bindings[id(names)]
 
 
-def value_at(place: Place) -> Any:
+def value_at(place: SettingPlace) -> Any:
     """Return the value at a place in this process, or `MISSING`. It imports nothing."""
     return read(sys.modules.get(place.module, MISSING), place.path)
 
 
-def is_cached_result(place: Place) -> bool:
+def is_cached_result(place: SettingPlace) -> bool:
     """Return whether a place lies in the result of a function with `functools.cache`."""
     if CALLED not in place.path:
         return False
@@ -225,7 +225,7 @@ def is_cached_result(place: Place) -> bool:
     return hasattr(type(function), "cache_info")
 
 
-def _peek(value: Any, place: Place) -> Any:
+def _peek(value: Any, place: SettingPlace) -> Any:
     """Follow a path to a function or method, without running a property."""
     for step in map(str, place.path):
         member = getattr(type(value), step, None)
@@ -239,7 +239,7 @@ def _peek(value: Any, place: Place) -> Any:
     return value
 
 
-def _entries_for(function: Any, keywords: tuple[str | None, ...]) -> list[Place]:
+def _entries_for(function: Any, keywords: tuple[str | None, ...]) -> list[SettingPlace]:
     """Return where a `configure(**options)` has put some options, if it keeps them in one dict of its module."""
     if type(function) is MethodType:
         function = function.__func__
@@ -250,10 +250,10 @@ def _entries_for(function: Any, keywords: tuple[str | None, ...]) -> list[Place]
     holders = [name for name in dicts if all(keyword in names[name] for keyword in keywords)]
     if len(holders) != 1:
         return []
-    return [Place(names["__name__"], (holders[0], (keyword,))) for keyword in keywords if keyword]
+    return [SettingPlace(names["__name__"], (holders[0], (keyword,))) for keyword in keywords if keyword]
 
 
-def _configures(place: Place) -> bool:
+def _configures(place: SettingPlace) -> bool:
     if _CONFIGURES.fullmatch(place.name):
         return True
     if not _CHANGES_OBJECT.fullmatch(place.name):
@@ -269,7 +269,7 @@ def _may_assign(text: str) -> bool:
     return not set(_ASSIGNS.findall(text)).isdisjoint(imported) or bool(_RUNS_ON_IMPORT.search(text))
 
 
-def _computed_changes(body: Effects, names: dict[str, Any]) -> Iterator[Chain]:
+def _computed_changes(body: CodeEffects, names: dict[str, Any]) -> Iterator[Chain]:
     """For `setattr(owner, name, …)`, try the words of its statement, and the keys of the dicts that it reads."""
     for owner, statement in body.computed:
         words: list[Any] = []
@@ -282,18 +282,18 @@ def _computed_changes(body: Effects, names: dict[str, Any]) -> Iterator[Chain]:
         yield from (Chain(owner.root, (*owner.path, word)) for word in words if type(word) is str)
 
 
-def _absolute(place: Place, names: dict[str, Any]) -> Place:
+def _absolute(place: SettingPlace, names: dict[str, Any]) -> SettingPlace:
     with suppress(ImportError):  # a relative import that leads nowhere
         return place._replace(module=resolve_name(place.module, names.get("__package__")))
     return place
 
 
-def _in_last_module(place: Place) -> Place:
+def _in_last_module(place: SettingPlace) -> SettingPlace:
     """Start a place at the last module on its path, so that `shop.stripe.api_base` is `stripe.api_base`."""
     while len(place.path) > 1:
         inner = attributes_of(sys.modules.get(place.module)).get(str(place.path[0]))
         name = attributes_of(inner).get("__name__") if issubclass(type(inner), ModuleType) else None
         if name is None or sys.modules.get(name) is not inner:
             break
-        place = Place(name, place.path[1:])
+        place = SettingPlace(name, place.path[1:])
     return place

@@ -9,8 +9,8 @@ from typing import Any
 
 import cloudpickle
 
-from ...core.runs.settings import Place
-from .assignments import Assignments, Origins, value_at
+from ...core.runs.settings import SettingPlace
+from .assignments import Assignments, NameOrigins, value_at
 from .library_globals import home_of, imported, is_library, is_rebound
 from .values import CONTAINERS, SCALARS
 
@@ -18,7 +18,7 @@ _NO_STATE = (*SCALARS, tuple, frozenset, type, ModuleType, FunctionType, Builtin
 
 
 class _Reference:
-    def __init__(self, place: Place) -> None:
+    def __init__(self, place: SettingPlace) -> None:
         self._place = place
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -38,14 +38,14 @@ class ByName:
 
     def __init__(self, own_modules: Callable[[], Mapping[str, ModuleType]]) -> None:
         self._own_modules = own_modules
-        self._origins = Origins({})
+        self._origins = NameOrigins({})
         self.ids: set[int] = set()  #: of the objects that were named so far
 
     @cached_property
     def _assignments(self) -> Assignments:
         return Assignments(self._own_modules())
 
-    def assigned(self) -> list[Place]:
+    def assigned(self) -> list[SettingPlace]:
         """Return the places that the program has assigned."""
         return [place for place, how in self._assignments.places.items() if how.has_run]
 
@@ -87,6 +87,6 @@ class ByName:
                 is_written |= how.by_function or how.by_setup
         return is_filled and not is_written and _can_be_copied(value)
 
-    def _is_written(self, container: Place) -> bool:
+    def _is_written(self, container: SettingPlace) -> bool:
         places = self._assignments.places.items()
-        return any(how.by_function and Place(place.module, place.path[:1]) == container for place, how in places)
+        return any(how.by_function and SettingPlace(place.module, place.path[:1]) == container for place, how in places)

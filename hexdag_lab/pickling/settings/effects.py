@@ -1,4 +1,4 @@
-"""`Effects`: what the text of a cell, a module or a function may assign and call. It looks at no value."""
+"""`CodeEffects`: what the text of a cell, a module or a function may assign and call. It looks at no value."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ...core.dag.code.identity.clients.history import top_level_of
 from ...core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
-from ...core.runs.settings import Place, Step
+from ...core.runs.settings import PathStep, SettingPlace
 
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
 _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
@@ -24,13 +24,13 @@ class Chain(NamedTuple):
     `keywords` are those of a call that has no other arguments."""
 
     root: str
-    path: tuple[Step, ...] = ()
+    path: tuple[PathStep, ...] = ()
     in_place: bool = False
     keywords: tuple[str | None, ...] = ()
 
 
 def _chain(node: ast.AST) -> Chain | None:
-    step: Step | None
+    step: PathStep | None
     match node:
         case ast.Name(name):
             return Chain(name)
@@ -52,7 +52,7 @@ def _chain(node: ast.AST) -> Chain | None:
     return chain._replace(path=(*chain.path, step))
 
 
-class Effects:
+class CodeEffects:
     """The effects of some statements, or of the body of a function.
 
     Attributes:
@@ -69,9 +69,9 @@ class Effects:
         self.calls: list[Chain] = []
         self.setups: list[Chain] = []
         self.computed: list[tuple[Chain, ast.stmt]] = []
-        self.imports: dict[str, Place] = {}
+        self.imports: dict[str, SettingPlace] = {}
         self.aliases: dict[str, Chain] = {}
-        self.functions: list[Effects] = []
+        self.functions: list[CodeEffects] = []
         self._bound: set[str] = set()
         self._global: set[str] = set()
         self._counted: set[str] = set()
@@ -91,16 +91,16 @@ class Effects:
             case ast.Import(aliases):
                 for alias in aliases:
                     module = alias.name if alias.asname else alias.name.partition(".")[0]
-                    self.imports[alias.asname or module] = Place(module)
+                    self.imports[alias.asname or module] = SettingPlace(module)
             case ast.ImportFrom(source, aliases, level):
                 for alias in aliases:
-                    self.imports[alias.asname or alias.name] = Place("." * level + (source or ""), (alias.name,))
+                    self.imports[alias.asname or alias.name] = SettingPlace("." * level + (source or ""), (alias.name,))
             case ast.Assign([ast.Name(name)], value) if (chain := _chain(value)) and not chain.in_place:
                 self.aliases[name] = chain
             case ast.keyword("setup", value) if chain := _chain(value):
                 self.setups.append(chain)
             case ast.FunctionDef() | ast.AsyncFunctionDef():
-                self.functions.append(Effects(node.body, node.args))
+                self.functions.append(CodeEffects(node.body, node.args))
 
     def _note_change(self, node: ast.AST, statement: ast.stmt) -> None:
         match node:
@@ -131,13 +131,13 @@ def _parameters(arguments: ast.arguments) -> set[str]:
 
 
 @lru_cache(maxsize=8192)
-def of_text(text: str, is_main: bool) -> Effects:
+def of_text(text: str, is_main: bool) -> CodeEffects:
     """Return the effects of a cell, a script or a module."""
-    return Effects(top_level_of(text, is_main=is_main))
+    return CodeEffects(top_level_of(text, is_main=is_main))
 
 
 @lru_cache(maxsize=4096)
-def of_function(code: CodeType) -> Effects:
+def of_function(code: CodeType) -> CodeEffects:
     """Return the effects of a function; none if it has no text."""
     try:
         text = inspect.getsource(code)
@@ -145,7 +145,7 @@ def of_function(code: CodeType) -> Effects:
         text = ""
     if text[:1].isspace():
         text = f"if True:\n{text}"  # `dedent` fails for a string with lines at the margin
-    return next(iter(Effects(body_of(text)).functions), Effects(()))
+    return next(iter(CodeEffects(body_of(text)).functions), CodeEffects(()))
 
 
 @lru_cache(maxsize=1000)

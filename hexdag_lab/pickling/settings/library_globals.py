@@ -13,14 +13,14 @@ from importlib import import_module
 from typing import Any
 
 from ...core.dag.code.own_code import THIS, is_installed, package_of
-from ...core.runs.settings import Place
+from ...core.runs.settings import SettingPlace
 from .values import MISSING, attributes_of, read
 
 _MADE = re.compile(r"^(\w+)(?: *:[^=\n]+)? *= *[\w.]+\(", re.MULTILINE)
 _REBOUND = re.compile(r"^[ \t]+global (.*)", re.MULTILINE)
 
 
-def home_of(value: Any) -> Place | None:
+def home_of(value: Any) -> SettingPlace | None:
     """Return the place of such an object, in the module of its class or a package above; None for other values."""
     module = type(value).__module__
     for place in _made_near(module) if type(module) is str and module in sys.modules else ():
@@ -39,12 +39,12 @@ def _file_of(module: str) -> str:
 
 
 @lru_cache(maxsize=4096)
-def _made_near(module: str) -> tuple[Place, ...]:
+def _made_near(module: str) -> tuple[SettingPlace, ...]:
     if not is_library(module):
         return ()
     text = _text_of(module)
     names = [name for name in _MADE.findall(text) if not is_rebound(module, name)]
-    return (*(Place(module, (name,)) for name in names), *_made_near(module.rpartition(".")[0]))
+    return (*(SettingPlace(module, (name,)) for name in names), *_made_near(module.rpartition(".")[0]))
 
 
 def _text_of(module: str) -> str:
@@ -66,5 +66,5 @@ def imported(module: str, path: tuple[Any, ...]) -> Any:
     """Return a library's global. Stored code names this."""
     value = read(import_module(module), path)
     if value is MISSING:
-        raise ImportError(f"cannot import {Place(module, path)}")
+        raise ImportError(f"cannot import {SettingPlace(module, path)}")
     return value

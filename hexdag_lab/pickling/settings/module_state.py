@@ -23,7 +23,7 @@ from weakref import WeakKeyDictionary
 from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import is_own
 from ...core.dag.code.syntax import body_of, run_at_once
-from ...core.runs.settings import Place, Step
+from ...core.runs.settings import PathStep, SettingPlace
 from .effects import lazy_names
 from .values import CONTAINERS, MAX_PARTS, MISSING, SCALARS, attributes_of, is_plain, read, secrets_in, write
 
@@ -31,7 +31,7 @@ MAX_DEPTH = 4  #: as in `settings.database.pool.size`
 MAX_FIELDS = 200  #: of an object or a dict with settings
 MAX_BYTES = 100_000  #: of one value
 
-State = dict[tuple[Step, ...], bytes]
+State = dict[tuple[PathStep, ...], bytes]
 
 
 class _Member(NamedTuple):
@@ -43,7 +43,7 @@ class _Member(NamedTuple):
         return self.name
 
 
-def state_of(name: str, assigned: Callable[[], Collection[Place]]) -> str:
+def state_of(name: str, assigned: Callable[[], Collection[SettingPlace]]) -> str:
     """Return the state of an imported module as a text. `assigned` returns the places that the program assigns."""
     names = attributes_of(sys.modules.get(name))
     text = "".join(texts_of(names))
@@ -52,7 +52,7 @@ def state_of(name: str, assigned: Callable[[], Collection[Place]]) -> str:
     for variable, value in list(names.items()):
         if variable.startswith("__") or (is_plain(value) and literals.get(variable, MISSING) == value):
             continue
-        place = Place(name, (variable,))
+        place = SettingPlace(name, (variable,))
         # What the import computes, such as a folder or the id of the process, may be right only here.
         if variable in computed and type(value) in SCALARS and place not in assigned():
             continue
@@ -83,7 +83,7 @@ def _bindings_in(text: str) -> tuple[dict[str, Any], set[str]]:
     return literals, set(bound) - literals.keys() - rebound
 
 
-def _plain_parts(place: Place, value: Any, lazy: frozenset[str]) -> Iterator[tuple[Place, Any]]:
+def _plain_parts(place: SettingPlace, value: Any, lazy: frozenset[str]) -> Iterator[tuple[SettingPlace, Any]]:
     if place.name in lazy:
         return
     has_lazy_key = type(value) is dict and any(name in value for name in lazy)
@@ -98,7 +98,7 @@ def _plain_parts(place: Place, value: Any, lazy: frozenset[str]) -> Iterator[tup
             yield from _plain_parts(place.below(step), inner, lazy)
 
 
-def _fields_of(value: Any, module: str) -> list[tuple[Step, Any]]:
+def _fields_of(value: Any, module: str) -> list[tuple[PathStep, Any]]:
     """Return the parts of a dict, a namespace, or a class or an object of the user's."""
     kind = type(value)
     if kind is dict and len(value) <= MAX_FIELDS:
@@ -110,7 +110,8 @@ def _fields_of(value: Any, module: str) -> list[tuple[Step, Any]]:
         fields = {slot: read(value, [slot]) for slot in getattr(kind, "__slots__", ())} | attributes_of(value)
         if not all(is_own(base.__module__) for base in kind.__mro__[:-1]):  # the same for a library's base class
             fields = {name: item for name, item in fields.items() if not name.startswith("_")}
-    return [(name, item) for name, item in fields.items() if not name.startswith("__")][:MAX_FIELDS]
+    names = [name for name in fields if not name.startswith("__")]
+    return [(name, fields[name]) for name in names[:MAX_FIELDS]]
 
 
 _applied = WeakKeyDictionary[ModuleType, State]()
@@ -134,7 +135,7 @@ def has(module: ModuleType, text: str) -> bool:
     return not issubclass(type(module), ModuleType) or _applied.get(module, {}) == _decoded(text)
 
 
-def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Place]:
+def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[SettingPlace]:
     """Give a module its state. Returns the places that keep another value.
 
     A value is set once, so what nodes have added to a list stays. With `keeps_environment`, so does a text that
@@ -147,11 +148,11 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Pla
     kept = []
     for path, data in (as_written | state).items():
         if before.get(path) != data and not _set(module, path, pickle.loads(data), keeps_environment):
-            kept.append(Place(module.__name__, path))
+            kept.append(SettingPlace(module.__name__, path))
     return kept
 
 
-def _set(module: ModuleType, path: tuple[Step, ...], value: Any, keeps_environment: bool) -> bool:
+def _set(module: ModuleType, path: tuple[PathStep, ...], value: Any, keeps_environment: bool) -> bool:
     owner, old = read(module, path[:-1]), read(module, path)
     if owner is MISSING or owner is None:  # an entry of a cache, or an object that is a setting as a whole
         return True

@@ -11,7 +11,7 @@ from types import ModuleType
 from typing import Any
 
 from ...core.base.secrets import has_key_or_login, is_named_secret
-from ...core.runs.settings import Step
+from ...core.runs.settings import PathStep
 
 MISSING: Any = object()
 MAX_PARTS = 2000  #: of a plain value; a larger one is data
@@ -30,13 +30,13 @@ def attributes_of(value: Any) -> dict[str, Any]:
     return attributes
 
 
-def backing_field(owner: Any, step: Step) -> str:
+def backing_field(owner: Any, step: PathStep) -> str:
     """Return `_llm` for the property `llm`, if the owner has both. The getter might make a default."""
     is_property = isinstance(step, str) and isinstance(getattr(type(owner), step, None), property)
     return f"_{step}" if is_property and f"_{step}" in attributes_of(owner) else ""
 
 
-def read(owner: Any, path: Iterable[Step]) -> Any:
+def read(owner: Any, path: Iterable[PathStep]) -> Any:
     """Return the value at the end of a path, or `MISSING`."""
     for step in path:
         if owner is MISSING:
@@ -48,7 +48,7 @@ def read(owner: Any, path: Iterable[Step]) -> Any:
     return owner
 
 
-def _read_step(owner: Any, step: Step) -> Any:
+def _read_step(owner: Any, step: PathStep) -> Any:
     if not isinstance(step, str):
         return owner.get(step[0], MISSING) if isinstance(owner, dict) else owner[step[0]]
     if (field := backing_field(owner, step)) and attributes_of(owner)[field] is None:
@@ -58,7 +58,7 @@ def _read_step(owner: Any, step: Step) -> Any:
     return getattr(owner, step)
 
 
-def write(owner: Any, step: Step, value: Any, *, in_place: bool = False) -> None:
+def write(owner: Any, step: PathStep, value: Any, *, in_place: bool = False) -> None:
     """Assign a value, or delete it if it is `MISSING`. `in_place` refills a container, which may have other names."""
     old = read(owner, [step]) if in_place else None
     if isinstance(old, list) and isinstance(value, list):

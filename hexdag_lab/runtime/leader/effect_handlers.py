@@ -21,7 +21,7 @@ from ...core.machine import messages as ms
 from ...core.machine.events import AnyEvent, NodeKept
 from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
-from ...core.runs.cases import Case, CaseLeases
+from ...core.runs.cases import CaseLeases, CaseRecord
 from ...core.runs.files import Site
 from ...core.runs.model_calls import Grants
 from ...core.runs.run import NodeRecord, NodeState
@@ -123,7 +123,7 @@ class EffectHandlers:
                 return StepGrant("refuse", why=str(error))
         return grant
 
-    def _checked_case(self, case: Case) -> Case:
+    def _checked_case(self, case: CaseRecord) -> CaseRecord:
         """A walker fails a case that comes with a failure, and reads none of its values."""
         try:
             for kept in filter(None, (case.value, *(result.value for result in case.results.values()))):

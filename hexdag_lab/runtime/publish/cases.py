@@ -15,7 +15,7 @@ from ...core.base.wording import counted, size
 from ...core.dag.node import NodeSpec
 from ...core.machine.explain.stage_progress import case_counts, describe_counts
 from ...core.machine.queues.table import graph_of, queue_of
-from ...core.runs.cases import Case as CaseRow
+from ...core.runs.cases import CaseRecord as CaseRow
 from ...core.runs.cases import CaseState
 from ...core.runs.value import DATA_CODECS, Kept
 from ...worker.queues.keys import case_key

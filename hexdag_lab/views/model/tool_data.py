@@ -35,7 +35,7 @@ class CallVote(TypedDict):
     reason: str
 
 
-class CallRow(TypedDict):
+class InboxRow(TypedDict):
     """A call of a tool, as one viewer may see it.
 
     Attributes:
@@ -55,13 +55,13 @@ class CallRow(TypedDict):
     at: float
 
 
-class DoubtedCall(CallRow):
+class DoubtedCall(InboxRow):
     """A call that waits for an answer to "was it done?"."""
 
     tool: str
 
 
-class ToolCallRow(CallRow):
+class ToolCallRow(InboxRow):
     """A call that is put to the vote.
 
     Attributes:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import re
+import shlex
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import accumulate
@@ -384,7 +385,7 @@ def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:
             result = " [--result JSON]" if option == card.result_with else ""
             lines.append(Text(f"hexdag-lab answer {card.id} '{option}'{result}", "dim"))
         return Group(*lines)
-    value = "|".join(card.options) or (f"'{card.example}'" if card.example else "TEXT")
+    value = "|".join(map(shlex.quote, card.options)) or (f"'{card.example}'" if card.example else "TEXT")
     return Group(*lines, Text(f"hexdag-lab answer {card.id} {safe_line(value)}", "dim"))
 
 

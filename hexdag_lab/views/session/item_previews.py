@@ -11,7 +11,7 @@ from ...core.base.errors import HexdagError
 from ...runtime.publish.run_view import RunView
 from ...runtime.publish.shown_items import ShownItems
 from ..model.call_fields import field_data
-from ..model.tool_data import CallRow, FieldData
+from ..model.tool_data import FieldData, InboxRow
 
 
 class ItemPreviews:
@@ -27,7 +27,7 @@ class ItemPreviews:
         questions: Iterable[Mapping[str, Any]] = (),
     ) -> None:
         """Give the rows of waiting calls their `item_fields`. `view_of` takes the id of a run."""
-        waiting: dict[tuple[str, str], list[CallRow]] = defaultdict(list)
+        waiting: dict[tuple[str, str], list[InboxRow]] = defaultdict(list)
         for card in cards:
             if "calls" in card and card["decided_at"] is None:
                 waiting[card["run"], card["calls"]["node"]] += card["calls"]["rows"]
@@ -51,7 +51,7 @@ class _MapPreviews:
         self._version = 0
         self._fields: dict[str, list[FieldData]] = {}  # by the id of a row
 
-    def add_to(self, rows: list[CallRow], view: RunView) -> None:
+    def add_to(self, rows: list[InboxRow], view: RunView) -> None:
         if view.state.version != self._version:  # it may hide the items
             self._version = view.state.version
             self._fields = {}

@@ -16,7 +16,7 @@ from ...core.dag.code.identity.clients.libraries import keeps_conversation, libr
 from ...core.dag.code.identity.clients.unpicklable import attributes_of, is_instance
 from ...core.dag.code.references import is_own_code
 from ...core.runs.surroundings import RunNotice
-from ...pickling.global_objects import Part, parts_of, tool_options, walk_globals
+from ...pickling.global_objects import ObjectPart, parts_of, tool_options, walk_globals
 
 MAX_PARTS = 500  #: of one global
 FIRST_LOOKS = 16  #: after these, only every power of two is taken, so that a long map does not slow down
@@ -30,7 +30,7 @@ class SharedObjects:
         self._node, self._warn = node, warn
         self._running: list[Any] = []  # the values of the items
         self._chances = 0
-        self._globals: dict[str, Part] = {}
+        self._globals: dict[str, ObjectPart] = {}
         self._known: dict[str, str] = {}  # by path
         with suppress(RuntimeError):  # another attempt changes them meanwhile
             for parts in walk_globals(function, _is_entered, MAX_PARTS):
@@ -61,7 +61,7 @@ class SharedObjects:
                     del self._globals[name]
                     self._warn(_notice(self._node, name, changed.path))
 
-    def _has_changed(self, part: Part) -> bool:
+    def _has_changed(self, part: ObjectPart) -> bool:
         content = _content(part.value)
         before = self._known.get(part.path)
         if not content or content == before or not _is_working_state(part):
@@ -82,7 +82,7 @@ class SharedObjects:
         return any(one is item for one in values for item in self._running)
 
 
-def _is_entered(part: Part) -> bool:
+def _is_entered(part: ObjectPart) -> bool:
     """A marked tool is there to change things, and `own_agents` sees to the agents that the lab knows."""
     return not (_HARMLESS.search(part.name) or tool_options(part.value) or keeps_conversation(part.value))
 
@@ -103,7 +103,7 @@ def _last_items(values: list[Any] | deque[Any]) -> list[Any]:
     return (values if isinstance(values, list) else list(values))[-3:]
 
 
-def _is_working_state(part: Part) -> bool:
+def _is_working_state(part: ObjectPart) -> bool:
     """Return whether a part is neither a list that collects results, nor a library's private bookkeeping."""
     if _is_conversation(part.value):
         return True

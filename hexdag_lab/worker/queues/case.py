@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from ...core.runs.attempt import Task
-from ...core.runs.cases import Case
+from ...core.runs.cases import CaseRecord
 from ...model_calls.tickets import Activity, WaitReason
 from ..process.withdrawal import Withdrawal
 from ..safepoint import Displaced
@@ -24,7 +24,7 @@ class HeldCase:
         has_left: Whether that job has ended. If the case has not, it is given back.
     """
 
-    def __init__(self, case: Case, task: Task) -> None:
+    def __init__(self, case: CaseRecord, task: Task) -> None:
         self.case = case
         self.results = dict(case.results)
         self.steps: CaseSteps | None = None

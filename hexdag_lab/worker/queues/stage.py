@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import SchemaError
 from ...core.dag.node import TEXT_PARAMS
 from ...core.dag.wiring import MANY
-from ...core.runs.attempt import Stage
+from ...core.runs.attempt import StageTask
 from ...core.runs.cases import StageResult
 from ...core.runs.run import Failure, is_final, retry_delay
 from ...model_calls.attempt_calls import AttemptCalls
@@ -70,7 +70,7 @@ class LoadedStage:
     """Creating it loads the code and the shared inputs, so do that before the event loop is involved."""
 
     def __init__(
-        self, stage: Stage, code: bytes, calls: AttemptCalls, threads: Threads, say: Say, world: Services
+        self, stage: StageTask, code: bytes, calls: AttemptCalls, threads: Threads, say: Say, world: Services
     ) -> None:
         task = stage.task
         assert task.each is not None

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...core.runs.attempt import Task
-from ...core.runs.settings import Setting
+from ...core.runs.settings import AssignedSetting
 from ...core.runs.value import Kept
 from ..results import stored
 from ..results.memory import Sealed, sealed_in
@@ -57,7 +57,7 @@ class Job(NamedTuple):
     shared: tuple[SharedInput, ...] = ()
     has_broker: bool = False
     stand_ins: Mapping[str, str] = {}
-    assigned: tuple[Setting, ...] = ()
+    assigned: tuple[AssignedSetting, ...] = ()
 
 
 # -- Hands large inputs to a child without a copy: the worker keeps them in sealed memory, which the child maps.

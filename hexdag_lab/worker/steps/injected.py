@@ -36,7 +36,7 @@ _CHANGING_NAME = re.compile(
 )
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}\.\d+")
 
-FieldPath = tuple[str | int, ...]
+InjectedPath = tuple[str | int, ...]
 
 
 class InjectedData(NamedTuple):
@@ -45,7 +45,7 @@ class InjectedData(NamedTuple):
     text: str = ""
     ids: tuple[str, ...] = ()
     subject: str = ""
-    names: frozenset[tuple[FieldPath, str]] = frozenset()
+    names: frozenset[tuple[InjectedPath, str]] = frozenset()
 
 
 class Injection(NamedTuple):
@@ -120,7 +120,7 @@ def _members(value: Any) -> Mapping[Any, Any]:
     return getattr(value, "__dict__", {})
 
 
-def _fields(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, Any]]:
+def _fields(value: Any, path: InjectedPath) -> Iterator[tuple[InjectedPath, Any]]:
     if not isinstance(value, dict | list):
         yield path, value
         return
@@ -128,7 +128,7 @@ def _fields(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, Any]]:
         yield from _fields(part, (*path, name))
 
 
-def _may_change(path: FieldPath, value: Any) -> bool:
+def _may_change(path: InjectedPath, value: Any) -> bool:
     # Tools keep their logs in lists of `deps`, which a replay does not fill.
     is_in_log = any(isinstance(name, int) for name in path[2:])
     return is_in_log or bool(_CHANGING_NAME.search(str(path[-1])) or _TIMESTAMP.fullmatch(str(value)))

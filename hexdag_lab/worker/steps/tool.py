@@ -116,7 +116,7 @@ def tool(
     """
     options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run, edited)
 
-    if name is not None and not (isinstance(name, str) and name.strip() and name.isprintable()):
+    if name is not None and not _is_one_line(name):
         raise SchemaError(f"hx.tool: name= must be one line of text, not {brief(name)}")
 
     def mark(given: Any) -> Any:
@@ -241,6 +241,10 @@ def _refuse(text: str, fix: str) -> NoReturn:
 
 
 # -- bad input
+
+
+def _is_one_line(name: object) -> bool:
+    return isinstance(name, str) and bool(name.strip()) and name.isprintable()
 
 
 def _check_function(function: Any) -> None:

@@ -48,8 +48,8 @@ def _add_to_content(result: Any, text: str) -> Any:
             return [*result, {"type": "text", "text": text}]
         case list():
             return [*result, text]
-        case object(content=content, tool_call_id=_):  # LangChain's ToolMessage
-            return result.model_copy(update={"content": _add_to_content(content, text)})
+        case object(content=content, tool_call_id=_, model_copy=model_copy):  # LangChain's ToolMessage
+            return model_copy(update={"content": _add_to_content(content, text)})
         case object(goto=_) | object(return_value=_):  # the framework acts on these, so they must stay as they are
             return None
     return {"result": result, "correction": text}

@@ -13,7 +13,7 @@ from itertools import accumulate
 from types import ModuleType
 from typing import NamedTuple
 
-from ...core.runs.settings import Setting
+from ...core.runs.settings import AssignedSetting
 from ...core.runs.surroundings import RunNotice, lost_settings
 from ...import_hooks import after_imports
 from ...pickling import module_files
@@ -41,14 +41,14 @@ class AppliedSettings:
 
     def __init__(self) -> None:
         self._scope = ""
-        self._wanted: tuple[Setting, ...] = ()
+        self._wanted: tuple[AssignedSetting, ...] = ()
         self._files: dict[str, module_files.ModuleFile] = {}
         self._say: Callable[[RunNotice], None] = lambda _: None
-        self._applied: dict[Setting, _Applied] = {}
-        self._aside: dict[tuple[str, Setting], _Applied] = {}
+        self._applied: dict[AssignedSetting, _Applied] = {}
+        self._aside: dict[tuple[str, AssignedSetting], _Applied] = {}
         self._hooked: set[str] = set()
 
-    def leave_for(self, wanted: tuple[Setting, ...], scope: str) -> None:
+    def leave_for(self, wanted: tuple[AssignedSetting, ...], scope: str) -> None:
         """Undo the current settings, unless they are these."""
         if (scope, wanted) == (self._scope, self._wanted):
             return
@@ -107,7 +107,7 @@ class AppliedSettings:
                     self._say(notice)
         return is_new
 
-    def _begin(self, module: ModuleType, setting: Setting) -> None:
+    def _begin(self, module: ModuleType, setting: AssignedSetting) -> None:
         self._applied[setting] = _Applied(module, snapshot(module, setting))
         earlier = self._aside.pop((self._scope, setting), None)
         is_repeatable = not (setting.in_place or setting.is_patch)
@@ -120,17 +120,19 @@ class AppliedSettings:
         """Whether a module's own statements are going to run. They must not append or wrap a second time."""
         return _is_loading(module) or (module in self._files and module not in sys.modules)
 
-    def _set(self, module: ModuleType, setting: Setting) -> None:
+    def _set(self, module: ModuleType, setting: AssignedSetting) -> None:
         if not _assign(module, setting, self._scope):
             self._warn(setting)
 
-    def _warn(self, setting: Setting) -> None:
+    def _warn(self, setting: AssignedSetting) -> None:
         if setting.by_program or self._files.keys().isdisjoint(setting.importers):  # else the import assigns it
             for notice in lost_settings([setting.place]):
                 self._say(notice)
 
 
-def prepare_sent(settings: tuple[Setting, ...] | None, sent: SentModules, new: ModuleType, is_last: bool) -> None:
+def prepare_sent(
+    settings: tuple[AssignedSetting, ...] | None, sent: SentModules, new: ModuleType, is_last: bool
+) -> None:
     """Give modules that were loaded from sent files their state. `settings` is None on another cluster's worker.
 
     `is_last`: no other import of these files is under way."""
@@ -160,7 +162,7 @@ def _is_loading(name: str) -> bool:
     return bool(getattr(spec, "_initializing", False))
 
 
-def _assign(module: ModuleType, setting: Setting, scope: str) -> bool:
+def _assign(module: ModuleType, setting: AssignedSetting, scope: str) -> bool:
     """Return whether the module now has what the program has."""
     if not setting.data:
         return not setting.is_lost
@@ -178,7 +180,7 @@ def _assign(module: ModuleType, setting: Setting, scope: str) -> bool:
     return True
 
 
-def snapshot(module: ModuleType, setting: Setting) -> Callable[[], None]:
+def snapshot(module: ModuleType, setting: AssignedSetting) -> Callable[[], None]:
     """Return a function that gives a place its present value again."""
     *path, step = setting.place.path
     owner = read(module, path)

@@ -20,9 +20,9 @@ from ...core.base.secrets import is_secret_name
 from ...core.dag.code.identity.full_digest import FullDigest
 from ...core.dag.code.identity.reading import Reading
 from ...core.dag.code.own_code import THIS
-from ...core.runs.settings import Place, Setting, without_secret
+from ...core.runs.settings import AssignedSetting, SettingPlace, without_secret
 from ...pickling.pickler import Pickler
-from ...pickling.settings.assignments import Assignment, Assignments, is_cached_result, value_at
+from ...pickling.settings.assignments import Assignments, SettingAssignment, is_cached_result, value_at
 from ...pickling.settings.effects import CALLED
 from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in
 from ...pickling.ship import own_modules, pack_value
@@ -42,7 +42,7 @@ _WORD = re.compile(r"[A-Za-z_-]{0,20}")
 _MODEL = re.compile(r"[\w./-]{1,80}")
 
 
-def read(known: Iterable[Setting] = ()) -> tuple[Setting, ...]:
+def read(known: Iterable[AssignedSetting] = ()) -> tuple[AssignedSetting, ...]:
     """Return the settings of this process. An object comes before what was assigned on it.
 
     The places of `known` settings are read too, although the code that assigned them may be gone."""
@@ -50,17 +50,17 @@ def read(known: Iterable[Setting] = ()) -> tuple[Setting, ...]:
     settings = []
     places = Assignments(own).places
     for old in known:
-        if old.data and not places.get(old.place, Assignment()).has_run:
-            places[old.place] = Assignment(in_place=old.in_place, by_program=True)
+        if old.data and not places.get(old.place, SettingAssignment()).has_run:
+            places[old.place] = SettingAssignment(in_place=old.in_place, by_program=True)
     for place, how in places.items():
         if not _OF_THE_PROCESS.match(str(place)) and (setting := _setting(place, how, place.module in own)):
             settings.append(setting)
     return tuple(sorted(settings, key=lambda setting: len(setting.place.path)))
 
 
-def _setting(place: Place, how: Assignment, is_own: bool) -> Setting | None:
+def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> AssignedSetting | None:
     importers = tuple(sorted(how.importers))
-    blank = Setting(
+    blank = AssignedSetting(
         place,
         is_own=is_own,
         in_place=how.in_place,
@@ -158,12 +158,12 @@ def _check_size(value: Any) -> None:
         Pickler(_SmallFile(), protocol=5).dump(value)
 
 
-def for_sandbox(settings: Iterable[Setting]) -> tuple[Setting, ...]:
+def for_sandbox(settings: Iterable[AssignedSetting]) -> tuple[AssignedSetting, ...]:
     """Return the settings that can be neither a key nor a server: switches, numbers, words and names of models."""
     return tuple(setting for setting in settings if setting.is_plain and _is_harmless(setting))
 
 
-def _is_harmless(setting: Setting) -> bool:
+def _is_harmless(setting: AssignedSetting) -> bool:
     value, name = pickle.loads(setting.data), setting.place.name
     if type(value) in (bool, int, float, type(None)):
         return not is_secret_name(name)

@@ -15,7 +15,7 @@ from ...core.base.secrets import is_secret_name
 from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.secrets import masked_code
 from ...core.runs.pinned import held_variables, is_only_secret
-from ...core.runs.settings import Place, Setting
+from ...core.runs.settings import AssignedSetting, SettingPlace
 from ...core.runs.surroundings import Surroundings
 from ...pickling import module_files
 from ...pickling.module_files import ModuleFile
@@ -24,7 +24,7 @@ from ...pickling.settings.library_globals import is_library
 from ...pickling.settings.values import SCALARS, attributes_of
 from .assigned import shown_value
 
-Files = Mapping[str, ModuleFile]
+ModuleSources = Mapping[str, ModuleFile]
 
 MAX_SHOWN = 300  #: characters of a value
 _UNSET = "(not set)"
@@ -76,15 +76,15 @@ def library_defaults() -> frozenset[str]:
         if type(module) is ModuleType and is_library(module.__name__):
             for name, value in list(vars(module).items()):
                 if type(value) in SCALARS and not name.startswith("_"):
-                    marks.add(_mark(Place(module.__name__, (name,)), pickle.dumps(value)))
+                    marks.add(_mark(SettingPlace(module.__name__, (name,)), pickle.dumps(value)))
     return frozenset(marks)
 
 
-def _mark(place: Place, data: bytes) -> str:
+def _mark(place: SettingPlace, data: bytes) -> str:
     return _digest(str(place).encode() + data)
 
 
-def _is_default(setting: Setting, old: Surroundings) -> bool:
+def _is_default(setting: AssignedSetting, old: Surroundings) -> bool:
     """Whether a setting was put back to what it was. For a library that was imported later, its text tells."""
     if _mark(setting.place, setting.data) in old.defaults:
         return True
@@ -92,7 +92,9 @@ def _is_default(setting: Setting, old: Surroundings) -> bool:
     return setting.is_plain and module_state.values_in(text, "").get(setting.place.path) == setting.data
 
 
-def module_changes(old: Files, new: Files, now: Surroundings, *, only_assigned: bool = False) -> Iterator[str]:
+def module_changes(
+    old: ModuleSources, new: ModuleSources, now: Surroundings, *, only_assigned: bool = False
+) -> Iterator[str]:
     """Yield the lines that show the edits of the user's modules, and the changes of their plain state."""
     assigned = [setting.place for setting in now.assigned]
     for name, file in new.items():
@@ -100,12 +102,12 @@ def module_changes(old: Files, new: Files, now: Surroundings, *, only_assigned: 
             continue
         if file.text != old[name].text:
             yield f"the module {name} was edited ({_digest(file.text.encode())}):"
-            texts = (masked_code(one.text).splitlines() for one in (old[name], file))
-            yield from (f"    {line}" for line in list(unified_diff(*texts, n=1, lineterm=""))[2:])
+            before, after = (masked_code(one.text).splitlines() for one in (old[name], file))
+            yield from (f"    {line}" for line in list(unified_diff(before, after, n=1, lineterm=""))[2:])
         before = module_state.values_in(file.text, old[name].state)
         for path, data in module_state.values_in(file.text, file.state).items():
-            place, value = Place(name, path), pickle.loads(data)
-            is_assigned = any(Place(one.module, one.path[: len(path)]) == place for one in assigned)
+            place, value = SettingPlace(name, path), pickle.loads(data)
+            is_assigned = any(SettingPlace(one.module, one.path[: len(path)]) == place for one in assigned)
             is_same = path in before and (before[path] == data or pickle.loads(before[path]) == value)
             # A module that had not been imported had no state to compare with.
             if not is_same and (is_assigned or (path in before and not only_assigned)):
@@ -122,7 +124,7 @@ def _digest(data: bytes) -> str:
     return sha256(data).hexdigest()[:12]
 
 
-def files_now(files: Files, now: Surroundings) -> dict[str, ModuleFile]:
+def files_now(files: ModuleSources, now: Surroundings) -> dict[str, ModuleFile]:
     """Return some modules as this process has them. One that it has not imported keeps its state."""
     found = module_files.with_state(module_files.collect(files, {}), lambda: [one.place for one in now.assigned])
     for name, file in files.items():
@@ -131,6 +133,6 @@ def files_now(files: Files, now: Surroundings) -> dict[str, ModuleFile]:
     return dict(sorted(found.items()))
 
 
-def searchable(codes: Iterable[bytes], files: Files) -> bytes:
+def searchable(codes: Iterable[bytes], files: ModuleSources) -> bytes:
     """Return packed code and the texts of its modules, in which to look for the names of variables."""
     return b"\n".join([*codes, *(file.text.encode() for file in files.values())])

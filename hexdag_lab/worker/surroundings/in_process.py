@@ -27,7 +27,7 @@ from .attempt import execute_watched
 from .process import here
 
 
-class Fit(NamedTuple):
+class ProcessFit(NamedTuple):
     """`problem`: why the version cannot run here. `needs_copies`: whether it needs its own copy of the modules."""
 
     problem: str
@@ -66,19 +66,19 @@ def execute_pinned(
         return execute_watched(task, code, upstream, say, world, scope=scope, alone=False)
 
 
-def fit_of(pinned: Surroundings, codes: Iterable[bytes]) -> Fit:
+def fit_of(pinned: Surroundings, codes: Iterable[bytes]) -> ProcessFit:
     """Compare this process with the surroundings of a version."""
     now = here(of_main_thread=False, known=pinned.assigned)
     files = module_files.loads(pinned.modules or b"")
     changes = list(drift.process_changes(_shared(pinned), _shared(now), drift.searchable(codes, files)))
     if changes:
-        return Fit(
+        return ProcessFit(
             f"the inline pool shares its settings with this program, where {first_few(changes, MOST_NAMES)}, unlike "
             "in this version of the queue; undo that, call lab.queue again to propose it, or use the default pool",
             needs_copies=False,
         )
     edits = drift.module_changes(files, drift.files_now(files, now), now, only_assigned=True)
-    return Fit("", any(edits) or any(drift.process_changes(_threadless(pinned), _threadless(now), b"")))
+    return ProcessFit("", any(edits) or any(drift.process_changes(_threadless(pinned), _threadless(now), b"")))
 
 
 def _threadless(surroundings: Surroundings) -> Surroundings:

@@ -20,7 +20,7 @@ from types import ModuleType
 import psutil
 
 from ...core.dag.code.own_code import package_of
-from ...core.runs.settings import Setting
+from ...core.runs.settings import AssignedSetting
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...pickling.ship import is_own
 from . import assigned, settings
@@ -36,7 +36,9 @@ _NOT_THE_USERS = (
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
 
-def here(*, of_main_thread: bool = True, has_program: bool = True, known: Iterable[Setting] = ()) -> Surroundings:
+def here(
+    *, of_main_thread: bool = True, has_program: bool = True, known: Iterable[AssignedSetting] = ()
+) -> Surroundings:
     """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`.
 
     Without `has_program`, its code is not searched for assignments. `known` is for `assigned.read`."""

@@ -36,7 +36,7 @@ from ..state import RunState, Version
 from ..step import Step
 from ..steps.earlier import earlier_steps
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
-from .concurrency import MAIN, Queue, Taken, is_serial, lane_of
+from .concurrency import MAIN, CandidateQueue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview
 from .holds import HeldNodes, holders, may_hold_below
 from .locks import to_claim
@@ -122,7 +122,7 @@ def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -
     sought: dict[str, str] = {}
     missed: dict[str, str] = {}
     claimed: dict[str, str] = {}
-    queue = Queue(step.state, last_wave)
+    queue = CandidateQueue(step.state, last_wave)
     held = HeldNodes(step.state)
     while len(batch) < room and (head := queue.head()) is not None:
         (name, lane), goes = head, False

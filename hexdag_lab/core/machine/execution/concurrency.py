@@ -110,7 +110,7 @@ class Taken(NamedTuple):
     from_lanes: FrozenDict[int] = FrozenDict()
 
 
-class Queue:
+class CandidateQueue:
     """The next candidates while attempts are being chosen: the frontier, and all lanes with room; `last_wave` limits
     them to the waves up to that one."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import get_args
 
-from ...runs.cases import Case, CaseState
+from ...runs.cases import CaseRecord, CaseState
 from ...runs.run import NodeState
 from ..queues.table import queue_of
 from ..state import RunState
@@ -20,7 +20,7 @@ def describe_counts(state: RunState, stage: str = "") -> str:
     return ", ".join(f"{count:,} {name}" for name, count in case_counts(state, stage).items()) or "none yet"
 
 
-def failed_cases(state: RunState, stage: str) -> list[Case]:
+def failed_cases(state: RunState, stage: str) -> list[CaseRecord]:
     """Return the cases that have failed in a stage, the newest first."""
     queue = queue_of(state)
     if not queue.count("failed", stage):

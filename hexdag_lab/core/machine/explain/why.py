@@ -115,7 +115,8 @@ def _open_decisions(state: RunState, node: str) -> str:
     if first.kind != "question":
         who.append(first.name)
     text = f"{': '.join(who)} {_undecided(state, waiting[0].request)}".lstrip()
-    return text if len(waiting) == 1 else f"{text}; {len(waiting):,} decisions are open"
+    decisions = len({entry.request for entry in waiting})  # many steps may share one question
+    return text if decisions == 1 else f"{text}; {decisions:,} decisions are open"
 
 
 def _item_at(place: StepPlace) -> str:
@@ -149,7 +150,8 @@ def _needs_approval(state: RunState, waiting: Sequence[StepEntry]) -> str:
         text = f"a call of {first.name} needs {approval} ({which})"
     else:
         text = f"{count:,} calls of {first.name} need {approval} (the first is {which})"
-    return text if count == len(waiting) else f"{text}; {len(waiting):,} decisions are open"
+    decisions = len({entry.request for entry in waiting})
+    return text if count == decisions else f"{text}; {decisions:,} decisions are open"
 
 
 def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ...base.errors import Refused
-from ...runs.cases import Case, CaseState, NewCase
+from ...runs.cases import CaseRecord, CaseState, NewCase
 from ...runs.run import Failure
 from .. import events as ev
 from .. import messages as ms
@@ -92,11 +92,11 @@ def cancel(step: Step, m: ms.CancelCases) -> None:
     return step.reply([case.key for case in unfinished])
 
 
-def end_case(step: Step, case: Case, state: CaseState, *, failure: Failure | None = None, by: str = "") -> None:
+def end_case(step: Step, case: CaseRecord, state: CaseState, *, failure: Failure | None = None, by: str = "") -> None:
     """End a case, and withdraw its requests. Its walker lets a running action finish, and starts no further step."""
     drop_requests(step, case, f"{by} has cancelled its case" if by else "its case has ended without it")
     step.emit(ev.CaseEnded, key=case.key, version=case.version, state=state, stage=case.stage, failure=failure, by=by)
 
 
-def drop_requests(step: Step, case: Case, why: str) -> None:
+def drop_requests(step: Step, case: CaseRecord, why: str) -> None:
     drop(step, case.stage, waiting_steps(step.state, case), why)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from ...base.frozen import FrozenDict
-from ...runs.cases import Case
+from ...runs.cases import CaseRecord
 from ...runs.run import backoff
 from .. import events as ev
 from ..model_calls.evolve_calls import receipt_of
@@ -17,7 +17,7 @@ from .table import graph_of, queue_of
 FIRST_RELOAD, MAX_RELOAD = 1.0, 60.0  #: seconds until a worker tries again to load a version
 
 
-def _with_cases(state: RunState, cases: Iterable[Case]) -> RunState:
+def _with_cases(state: RunState, cases: Iterable[CaseRecord]) -> RunState:
     return state._replace(queue=queue_of(state).with_cases(cases))
 
 
@@ -27,7 +27,7 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
     for offered in e.cases:
         case = queue.cases.get(offered.key)
         if case is None:
-            case = Case(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
+            case = CaseRecord(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
             new.append(offered.key)
         else:
             case = case._replace(value=offered.value, digest=offered.digest)
@@ -41,7 +41,7 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
     return state._replace(queue=queue._replace(changed=queue.changed + len(e.changed)))
 
 
-def _at_next_stage(state: RunState, case: Case) -> Case:
+def _at_next_stage(state: RunState, case: CaseRecord) -> CaseRecord:
     left = (stage for stage in graph_of(state, case.version).stages if stage not in case.results)
     return case._replace(stage=next(left, ""))
 
@@ -160,7 +160,7 @@ def _pool_changed(before: RunState, state: RunState, e: ev.Event) -> RunState:
     return state._replace(queue=queue_of(state)._replace(full_at=None))
 
 
-def _with_row(state: RunState, case: Case) -> RunState:
+def _with_row(state: RunState, case: CaseRecord) -> RunState:
     """For a change that no count or list depends on."""
     queue = queue_of(state)
     return state._replace(queue=queue._replace(cases=queue.cases.set(case.key, case)))

@@ -7,7 +7,7 @@ from heapq import merge
 from itertools import chain, islice, takewhile
 from math import ceil
 
-from ...runs.cases import Case
+from ...runs.cases import CaseRecord
 from ...runs.run import RunStatus
 from ..execution.attempts import capable
 from ..execution.concurrency import is_serial
@@ -71,7 +71,7 @@ def is_unloadable(state: RunState, version: int) -> bool:
     return has_failed and not any(walker.at_once for walker in walkers_of(state, version))
 
 
-def _ready_cases(state: RunState, versions: set[int]) -> Iterator[Case]:
+def _ready_cases(state: RunState, versions: set[int]) -> Iterator[CaseRecord]:
     """Those that wait in place come first, because their walker may keep the others from its worker."""
     queue = queue_of(state)
     resumed = sorted(map(queue.cases.__getitem__, queue.resumed), key=lambda case: case.number)
@@ -81,7 +81,7 @@ def _ready_cases(state: RunState, versions: set[int]) -> Iterator[Case]:
     return chain(in_place, merge(returned, fresh, key=lambda case: case.number))
 
 
-def next_cases(state: RunState, version: int) -> Iterator[Case]:
+def next_cases(state: RunState, version: int) -> Iterator[CaseRecord]:
     """Yield the cases of a version whose turn it is. One that cannot be loaded keeps no room from the others."""
     free, versions = room(state), waiting_versions(state)
     rivals = {other for other in versions if free is not None and not is_unloadable(state, other)}
@@ -111,7 +111,7 @@ def _places_of(state: RunState, walker: Walker, now: float) -> int:
     return ceil(min(limit, queue.count("waiting") + queue.count("running")) / sharing)
 
 
-def _is_suspect(case: Case) -> bool:
+def _is_suspect(case: CaseRecord) -> bool:
     return case.losses >= ALONE_AFTER
 
 
@@ -121,7 +121,7 @@ def _may_be_stuck(state: RunState, now: float) -> bool:
     return is_quiet and state.status is RunStatus.RUNNING
 
 
-def cases_for(state: RunState, walker: Walker, now: float) -> list[Case]:
+def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
     """Return the cases that a walker starts now, or goes on with."""
     queue = queue_of(state)
     if not walker.at_once or not queue.count("waiting"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
-from ...runs.cases import WALKER, Case, CaseLeases, CaseState, StageEnd, WalkerReport
+from ...runs.cases import WALKER, CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
 from ...runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
 from ...runs.steps import StepGrant, StepIntent, Wake
 from .. import effects as ef
@@ -160,7 +160,7 @@ def _follow_waits(step: Step, walker: Walker, report: WalkerReport) -> None:
         step.emit(ev.CasesMoved, keys=tuple(keys), state=state, returned=is_returned)
 
 
-def _has_to_wait(state: RunState, case: Case) -> bool:
+def _has_to_wait(state: RunState, case: CaseRecord) -> bool:
     own = [entry for entry in waiting_steps(state, case) if entry.intent.place.lease == case.leases]
     return bool(own) and not any(is_decided(state, entry.request) for entry in own)
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from ...dag.node import NodeSpec
 from ...proposals.tool_call import EarlierCall
-from ...runs.cases import Case
+from ...runs.cases import CaseRecord
 from ...runs.model_calls import FREE, CallReservation
 from ...runs.steps import StepIntent, StepPlace
 from ..state import RunState
@@ -15,12 +15,12 @@ from ..steps.record import StepEntry
 from .table import graph_of, leased_case, queue_of
 
 
-def actions_of(state: RunState, case: Case) -> list[StepEntry]:
+def actions_of(state: RunState, case: CaseRecord) -> list[StepEntry]:
     entries = map(state.steps.entries.__getitem__, case.steps)
     return [entry for entry in entries if entry.may_have_acted]
 
 
-def plan_retry(state: RunState, case: Case) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
+def plan_retry(state: RunState, case: CaseRecord) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
     """Return the `keeps` and the `replays` of a `CaseRetried`."""
     stages = graph_of(state, case.version).stages
     nodes = state.versions[case.version - 1].dag.nodes

@@ -11,7 +11,7 @@ from ...base.persistent.heap import Heap, pop, push
 from ...base.persistent.overlay import Overlay
 from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
-from ...runs.cases import Case, CaseState, QueueTerms
+from ...runs.cases import CaseRecord, CaseState, QueueTerms
 from ...runs.run import Failure
 
 KEYS_PER_PAGE = 1024
@@ -63,8 +63,8 @@ class QueueState(NamedTuple):
 
     terms: QueueTerms
     last_fence: int = 0
-    cases: Overlay[Case] = Overlay({})
-    archived: PackedMap[Case] = PackedMap()
+    cases: Overlay[CaseRecord] = Overlay({})
+    archived: PackedMap[CaseRecord] = PackedMap()
     arrivals: tuple[tuple[str, ...], ...] = ((),)
     counts: FrozenDict[int] = FrozenDict()
     changed: int = 0
@@ -78,7 +78,7 @@ class QueueState(NamedTuple):
     def total(self) -> int:
         return (len(self.arrivals) - 1) * KEYS_PER_PAGE + len(self.arrivals[-1])
 
-    def case(self, key: str) -> Case | None:
+    def case(self, key: str) -> CaseRecord | None:
         return self.cases.get(key) or self.archived.get(key)
 
     def key_at(self, number: int) -> str:
@@ -89,7 +89,7 @@ class QueueState(NamedTuple):
         """Count the cases in a state, or those of them in a stage. A stage has "done" those that it has a value for."""
         return self.counts.get(f"{state} {stage}", 0)
 
-    def fresh_cases(self) -> Iterator[Case]:
+    def fresh_cases(self) -> Iterator[CaseRecord]:
         """Yield the waiting cases without a version, the oldest first."""
         heap, last = self.fresh, None
         while heap is not None:
@@ -106,7 +106,7 @@ class QueueState(NamedTuple):
         pages = (last[start : start + KEYS_PER_PAGE] for start in range(0, len(last) + 1, KEYS_PER_PAGE))
         return self._replace(arrivals=(*self.arrivals[:-1], *pages))
 
-    def with_cases(self, cases: Iterable[Case]) -> QueueState:
+    def with_cases(self, cases: Iterable[CaseRecord]) -> QueueState:
         """Return the table with new or changed rows, and with its counts and lists up to date."""
         rows = {case.key: case for case in cases}
         queue, counts, fresh = self, Counter(dict(self.counts.items())), []
@@ -125,7 +125,7 @@ class QueueState(NamedTuple):
         resumed = resumed.union(key for key, case in rows.items() if case.state == "waiting" and case.version)
         return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, resumed=resumed)
 
-    def _with_holder(self, old: Case, new: Case) -> QueueState:
+    def _with_holder(self, old: CaseRecord, new: CaseRecord) -> QueueState:
         """A case never goes straight from one walker to another."""
         walker = self.walkers.get(str(old.walker or new.walker))
         if walker is None or (old.walker, old.state) == (new.walker, new.state):
@@ -138,11 +138,11 @@ class QueueState(NamedTuple):
         return self.with_walker(walker._replace(cases=cases, running=running))
 
 
-def _is_fresh(case: Case | None) -> bool:
+def _is_fresh(case: CaseRecord | None) -> bool:
     return case is not None and case.state == "waiting" and not case.version
 
 
-def _counted_as(case: Case) -> Iterator[str]:
+def _counted_as(case: CaseRecord) -> Iterator[str]:
     yield f"{case.state} "
     if case.stage:
         yield f"{case.state} {case.stage}"

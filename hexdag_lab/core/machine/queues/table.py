@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...dag.stages import QueueGraph, split_graph
-from ...runs.cases import Case
+from ...runs.cases import CaseRecord
 from ...runs.run import NodeRecord
 from ...runs.steps import StepPlace
 from ..state import RunState
@@ -32,7 +32,7 @@ def records_of(state: RunState, version: int) -> Mapping[str, NodeRecord]:
     return state.nodes if version == state.version else state.versions[version - 1].nodes
 
 
-def leased_case(state: RunState, place: StepPlace) -> Case | None:
+def leased_case(state: RunState, place: StepPlace) -> CaseRecord | None:
     """Return the case of a pass, if the lease of that pass still counts."""
     case = queue_of(state).cases.get(place.item)
     if case is None or not case.walker or case.leases != place.lease:
@@ -50,5 +50,5 @@ def version_at(state: RunState, place: StepPlace | None) -> int:
     return case.version
 
 
-def waiting_steps(state: RunState, case: Case) -> list[StepEntry]:
+def waiting_steps(state: RunState, case: CaseRecord) -> list[StepEntry]:
     return [state.steps.entries[id_] for id_ in case.steps if id_ in state.steps.waits]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.stages import source_parameters
-from ...runs.attempt import Input, Stage, Task
+from ...runs.attempt import Input, StageTask, Task
 from ...runs.cases import KILLS_WORKERS, WALKER
 from ...runs.items import Each
 from ...runs.run import Failure, NodeRecord
@@ -107,7 +107,7 @@ def _task_of(state: RunState, walker: Walker) -> Task:
     )
 
 
-def _stage_of(state: RunState, name: str) -> Stage:
+def _stage_of(state: RunState, name: str) -> StageTask:
     graph = graph_of(state)
     entry = state.dag.entries[name]
     task = task_of(state, name)
@@ -126,7 +126,7 @@ def _stage_of(state: RunState, name: str) -> Stage:
         is_costly=bool(spec.cost or spec.effects),
         shard=ShardRole(None, 0, gathers=False),
     )
-    return Stage(
+    return StageTask(
         task._replace(inputs=shared, each=each, timeout=None, steps=EarlierSteps(), in_notebook=False),
         source=graph.source,
         own=tuple(wanted for wanted in own if wanted.param is not None),

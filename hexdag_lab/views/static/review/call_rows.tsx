@@ -16,25 +16,25 @@ const COLUMN_WIDTH = 110; // pixels; with less for each, rows become blocks
 const OTHER_COLUMNS = 3; // the item, the age and the links
 const MINUTE = 60;
 
-export type CallRow = Pick<ToolCallRow, "id" | "item" | "item_fields" | "arguments" | "injected" | "at">;
+export type InboxRow = Pick<ToolCallRow, "id" | "item" | "item_fields" | "arguments" | "injected" | "at">;
 export type RowSet = ReturnType<typeof useRowSet>;
 
 export function useRowSet() {
   const [ids, setIds] = useState<string[]>([]);
-  const set = (rows: CallRow[], on: boolean) => {
+  const set = (rows: InboxRow[], on: boolean) => {
     const changed = rows.map(({ id }) => id);
     setIds((old) => [...old.filter((id) => !changed.includes(id)), ...(on ? changed : [])]);
   };
-  return { has: ({ id }: CallRow) => ids.includes(id), set };
+  return { has: ({ id }: InboxRow) => ids.includes(id), set };
 }
 
 const beginningOf = (text: string) => text.slice(0, MAX_UNFOLDED.characters).split("\n", MAX_UNFOLDED.lines).join("\n");
 export const isLong = ({ text, before }: ArgumentData) => before === undefined && beginningOf(text) !== text;
 
 /** A key names its item by itself, but a position does not. */
-export const nameOf = ({ item, id }: CallRow) => (/^\d+$/.test(item) ? `item ${item}` : item || id);
+export const nameOf = ({ item, id }: InboxRow) => (/^\d+$/.test(item) ? `item ${item}` : item || id);
 
-type TableProps = { rows: CallRow[]; isSingle: boolean; children: (columns: string[]) => ComponentChildren };
+type TableProps = { rows: InboxRow[]; isSingle: boolean; children: (columns: string[]) => ComponentChildren };
 
 /** The roles are written out, because rows become blocks. */
 export function CallTable({ rows, isSingle, children }: TableProps) {
@@ -70,7 +70,7 @@ export function CallTable({ rows, isSingle, children }: TableProps) {
 }
 
 type RowProps = {
-  row: CallRow;
+  row: InboxRow;
   columns: string[];
   /** Without it, long arguments are whole from the start. */
   unfolded?: RowSet;
@@ -122,7 +122,7 @@ export function Row({ row, columns, unfolded, name = nameOf(row), ticked, seen, 
   );
 }
 
-export const Tick = ({ rows, ticked, label }: { rows: CallRow[]; ticked: RowSet; label: string }) => (
+export const Tick = ({ rows, ticked, label }: { rows: InboxRow[]; ticked: RowSet; label: string }) => (
   <label class="tick">
     <input
       type="checkbox"

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { onFirstClick } from "./call_buttons.tsx";
-import { type CallRow, CallTable, FIRST_ROWS, nameOf, Row } from "./call_rows.tsx";
+import { type InboxRow, CallTable, FIRST_ROWS, nameOf, Row } from "./call_rows.tsx";
 import { Barred, Link, Said } from "./controls.tsx";
 import { Notes } from "./facts.tsx";
 import { useDecision } from "./notices.tsx";
@@ -21,7 +21,7 @@ export type Doubt = {
   result_with: string;
   doubt: string;
   covers_all: boolean;
-  calls: (CallRow & { tool: string })[];
+  calls: (InboxRow & { tool: string })[];
   more: number;
 };
 
