@@ -94,6 +94,19 @@ def test_a_request_stands_only_while_its_tool_is_unchanged(lab, book, edited, st
     assert (second.id == first.id) is stands
 
 
+def test_a_global_that_the_tool_itself_assigns_is_not_its_code(lab):
+    def version(sent):
+        cell = {"__name__": "__main__", "sent": sent}
+        exec("def send():\n    global sent\n    sent += 1", cell)
+        send = hx.tool(cell["send"], approve=True)
+        return hx.NodeSpec("work", lambda: send() or sent)
+
+    run = start(lab, version(0))
+    (call,) = run.wait_for_inbox(PATIENCE)
+    run.reload(version(7)).wait(PATIENCE)
+    assert [each.id for each in run.wait_for_inbox(PATIENCE)] == [call.id]
+
+
 def test_a_warning_says_once_that_a_finished_stub_has_not_run(lab, book, recwarn):
     def version(body):
         send = hx.tool(body)

@@ -90,6 +90,7 @@ class StepIntent:
         identity: Identifies the call without its count, which is `number`. See `step_key`.
         injected: The plain data that a framework has handed to the tool, in the form of `arguments`.
         injected_ids: Identify the fields of that data. `subject` identifies all that are not clocks or the like.
+        fixed_code: If the tool assigns globals, such as a counter, identifies its code without their values.
         settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
         editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
         may_take_note: Whether the tool's result can tell a model of a correction.
@@ -124,11 +125,15 @@ class StepIntent:
     injected: str = ""
     injected_ids: tuple[str, ...] = ()
     subject: str = ""
+    fixed_code: str = ""
     settings: str = ""
     editable: str = ""
     has_edited: bool = False
     may_take_note: bool = False
     correction: Correction | None = None
+
+    def has_code_of(self, other: StepIntent) -> bool:
+        return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)
 
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""

@@ -168,6 +168,7 @@ class Invocation:
             withheld=self._arguments,
             is_cut=self._is_cut,
             code=self._code().digest,
+            fixed_code=self._code().fixed_digest,
             **self._case(),
             needs_vote=needs_vote,
             is_idempotent=self._call.options.idempotent,

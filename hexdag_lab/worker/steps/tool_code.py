@@ -5,6 +5,7 @@ The digest of a node's code cannot serve: it covers each list that the tool appe
 
 from __future__ import annotations
 
+import dis
 import inspect
 import threading
 from collections.abc import Callable, Iterable, Iterator
@@ -23,11 +24,13 @@ _CONSTANTS = (bool, int, float, str, bytes, tuple, frozenset)
 class ToolCode(NamedTuple):
     """`reads_state` is whether the tool can learn its case from elsewhere than its arguments.
 
-    `settings` identifies the plain values in the dicts and objects that it names, such as a rate or an address."""
+    `settings` identifies the plain values in the dicts and objects that it names, such as a rate or an address.
+    `fixed_digest` is `StepIntent.fixed_code`."""
 
     digest: str
     reads_state: bool
     settings: str
+    fixed_digest: str = ""
 
 
 def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
@@ -35,6 +38,16 @@ def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
 
     `with_data` adds their lists, dicts and tables, in which a read-only tool looks things up.
     """
+    parts, objects = _walk(function, frozenset(), with_data=with_data)
+    code = ToolCode(digest_of(parts), any(map(_is_state, objects)), digest_of(*map(_settings_in, objects)))
+    if variables := frozenset(_assigned_globals(objects)):
+        parts, objects = _walk(function, variables, with_data=False)
+        code = code._replace(fixed_digest=digest_of(parts), settings=digest_of(*map(_settings_in, objects)))
+    return code
+
+
+def _walk(function: Callable[..., Any], skipped: frozenset[str], *, with_data: bool) -> tuple[list[Any], list[Any]]:
+    """Return what identifies a function without some of its globals, and the objects that it names."""
     parts: list[Any] = []
     seen: dict[int, Any] = {}
     todo: list[Any] = [function if inspect.isroutine(function) else type(function)]
@@ -44,12 +57,18 @@ def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
             parts.append(_data_of(value))
         elif id(value) not in seen:
             seen[id(value)] = value
-            todo += _named_by(value)
+            todo += _named_by(value, skipped)
             if isinstance(value, FunctionType):
                 parts += map(_instructions_of, _nested(value.__code__))
             elif with_data:
                 parts.append(_data_of(value))
-    return ToolCode(digest_of(parts), any(map(_is_state, seen.values())), digest_of(*map(_settings_in, seen.values())))
+    return parts, list(seen.values())
+
+
+def _assigned_globals(objects: list[Any]) -> Iterator[str]:
+    functions = (each for each in objects if isinstance(each, FunctionType))
+    for code in (code for function in functions for code in _nested(function.__code__)):
+        yield from (each.argval for each in dis.get_instructions(code) if each.opname == "STORE_GLOBAL")
 
 
 def _settings_in(value: Any) -> Any:
@@ -89,7 +108,7 @@ def _instructions_of(code: CodeType) -> list[Any]:
     return [code.co_code.hex(), code.co_names, _data_of(code.co_consts)]
 
 
-def _named_by(value: Any) -> list[Any]:
+def _named_by(value: Any, skipped: frozenset[str]) -> list[Any]:
     if inspect.ismethod(value):
         return [value.__func__]
     if isinstance(value, type):
@@ -98,7 +117,7 @@ def _named_by(value: Any) -> list[Any]:
         return []
     if is_library_file(value.__code__.co_filename):
         return [inspect.unwrap(value)]
-    names = sorted({name for code in _nested(value.__code__) for name in code.co_names})
+    names = sorted({name for code in _nested(value.__code__) for name in code.co_names} - skipped)
     found = [value.__globals__[name] for name in names if name in value.__globals__]
     for module in [each for each in found if isinstance(each, ModuleType) and is_own(each.__name__)]:
         found += [vars(module)[name] for name in names if name in vars(module)]

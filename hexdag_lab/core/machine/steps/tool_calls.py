@@ -132,7 +132,7 @@ class AnnouncedCall(AnnouncedStep):
         is_edited = self.current.restart_since(earlier) not in UNCHANGED
         if is_edited and then.settings and now.settings and then.settings != now.settings:
             return False
-        return then.code == now.code
+        return now.has_code_of(then)
 
     def _replay(self, recorded: StepEntry) -> StepGrant:
         self._drop_old_request()
@@ -148,7 +148,7 @@ class AnnouncedCall(AnnouncedStep):
         ):
             return ""
         done = self.step.state.steps.entries.get(recorded.origin, recorded).intent
-        if done.code != self.intent.code:
+        if not self.intent.has_code_of(done):
             change = "has new code"
         elif done.digest != self.intent.digest and done.key == self.intent.key:
             change = "has other arguments under the same key="
