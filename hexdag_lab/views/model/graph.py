@@ -25,6 +25,7 @@ from ...core.proposals.proposal import Proposal
 from ...core.runs.items import ItemRecord
 from ...core.runs.run import STARTED, NodeRecord, NodeState
 from . import wording
+from .queue_panel import stage_counts, with_stage_states
 
 #: the order of states in messages; static/graph/theme.js lists shapes and colours in the same order
 STATES = tuple(NodeState)
@@ -49,10 +50,11 @@ class Stream:
 
     def hello(self, state: RunState) -> list[dict[str, Any]]:
         """The whole graph, for a view that is new or has missed a message."""
-        return [self._snapshot(state)]
+        return [self._snapshot(with_stage_states(state))]
 
     def update(self, state: RunState) -> list[dict[str, Any]]:
         """The messages that bring a view from the last state to `state`; none if nothing visible has changed."""
+        state = with_stage_states(state)
         if state.run != self._run or state.version != self._version or _open(state) != self._shown:
             return [self._snapshot(state)]
         changed = self._changed(state) if state.nodes is not self._nodes else []
@@ -98,7 +100,8 @@ class Stream:
         return {"t": "graph", "seq": self._seq, "head": self._header, **drawn.arrays(), **progress}
 
     def _head(self, state: RunState) -> dict[str, Any]:
-        return {"run": state.run, "status": state.status.value, "version": state.version, "open": len(state.open)}
+        head = {"run": state.run, "status": state.status.value, "version": state.version, "open": len(state.open)}
+        return head if state.queue is None else {**head, "stages": stage_counts(state)}
 
 
 def _open(state: RunState) -> tuple[tuple[str, Changeset], ...]:

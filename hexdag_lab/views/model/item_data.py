@@ -42,6 +42,7 @@ class ItemTableRow(TypedDict):
     cells: dict[str, str]
     before: dict[str, str]
     old_version: int | None  # that of its result or error, if it has yet to end in this one
+    added_at: NotRequired[float]  # of a case
 
 
 class ChangedSince(TypedDict):
@@ -99,6 +100,7 @@ class ItemTablePage(TypedDict):
     filters: dict[str, str]  # the labels of further values of `ItemQuery.only`
     dry_run: str  # what to say of a dry run; empty in any other
     notes: list[str]
+    is_queue: NotRequired[bool]  # its rows are cases, the newest first
 
 
 class ItemFailure(TypedDict):
@@ -114,6 +116,30 @@ class OldItem(TypedDict):
     has_conversation: bool
 
 
+class QueueHead(TypedDict):
+    """What the header of a run adds for a queue."""
+
+    counts: str
+    warnings: list[str]
+
+
+class CaseStage(TypedDict):
+    """One case in one stage. `warning` is an error after which it went on."""
+
+    name: str
+    state: str
+    result: list[ItemField]
+    warning: str
+    has_steps: bool
+
+
+class OpenedCase(TypedDict):
+    """`key` is exact, for requests."""
+
+    key: str
+    stages: list[CaseStage]
+
+
 class OpenedItem(TypedDict):
     position: int
     key: str
@@ -125,6 +151,7 @@ class OpenedItem(TypedDict):
     old: OldItem | None
     actions: list[ChangedAction]
     warnings: list[str]
+    case: NotRequired[OpenedCase]
 
 
 class ItemsCsv(TypedDict):

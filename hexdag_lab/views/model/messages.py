@@ -248,9 +248,10 @@ class DoTell(_Do):
 
 
 class DoRetry(_Do):
-    """Retry a failed node, or all of them."""
+    """Retry a failed node or case, or all of them."""
 
     act: Literal["retry"]
+    case: NotRequired[str]
     node: NotRequired[str]
 
 
@@ -437,6 +438,7 @@ class GraphHead(TypedDict):
     status: str
     version: int
     open: int
+    stages: NotRequired[dict[str, list[str]]]  # of a queue: the counts of cases, and of failed ones, in words
 
 
 class GraphMessage(TypedDict):

@@ -12,6 +12,7 @@ from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.why import why
+from ...core.machine.queues.table import is_stage
 from ...core.machine.state import RunState
 from ...core.runs.items import ItemRecord
 from ...core.runs.metrics import NodeMetrics, rankings
@@ -22,6 +23,7 @@ from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import numbers_to_json
 from ...worker.results.preview import EXACT
 from . import run_panel, wording
+from .queue_panel import with_stage_states
 from .readable import readable
 
 MOST_PEERS, MOST_INPUTS, MOST_CELLS, MOST_CURVES = 40, 20, 2000, 50
@@ -31,7 +33,7 @@ LONGEST_TRACE, LONGEST_INPUT = 6000, 300  #: characters
 def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Line]) -> dict[str, Any]:
     """Everything about a node but its code and story, which are asked for."""
     state = view.state
-    rec, spec = state.nodes[name], state.dag.nodes[name]
+    rec, spec = with_stage_states(state).nodes[name], state.dag.nodes[name]
     return {
         "node": name, "state": rec.state.value, "why": _why(view, name),
         "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
@@ -47,7 +49,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
             for up in sorted(state.dag.dependencies(name))[:MOST_INPUTS]
         ],
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
-        "map": None if spec.each is None else _map(spec.each, rec.items),
+        "map": None if spec.each is None or is_stage(state, name) else _map(spec.each, rec.items),
     }  # fmt: skip
 
 

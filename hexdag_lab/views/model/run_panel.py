@@ -19,11 +19,12 @@ from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.explain.turns import thinking_agents, troubles
+from ...core.machine.queues.table import is_stage
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import ProposalState
 from ...core.runs.budget import Budget
 from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
-from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import VersionScore
 from ...runtime.publish.results_shown import Receipt, told_apart
@@ -34,6 +35,7 @@ from .calls import money_line
 from .changed_lines import changed_lines
 from .decision import heading
 from .items import progress_line
+from .queue_panel import queue_head, stage_counts, with_stage_states
 from .shown_diff import between
 from .tool_calls import is_about_call, is_person
 
@@ -60,7 +62,7 @@ def text_of(search: str) -> str:
 def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | None = None) -> dict[str, Any]:
     """The line above a run. `chips`: what needs attention, each with the search that finds it; `left`: the
     estimated remaining seconds."""
-    count = Counter(rec.state for rec in state.nodes.values())
+    count = Counter(rec.state for rec in _own_records(state))
     done = count_done(count)
     chips = [
         {"text": f"{count[each]} {word}", "search": f"state:{each.value.lower()}", "tone": each.value.lower()}
@@ -79,7 +81,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "word": _word(state, viewer), "dry_run": dry_run_note(state),
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
         "goal": wording.clean(state.discussion.goal, 1000), "thinking": thinking_agents(state),
-        "troubles": troubles(state),
+        "troubles": troubles(state), "queue": None if state.queue is None else queue_head(state),
         "chips": chips, "best": best, "lost": lost_line(state),
         "calls": state.ledger.totals.calls, "spent": _spent(state), "left": None if left is None else round(left),
         "starting": not state.slots and not state.resting and state.started, "resting": state.resting,
@@ -88,6 +90,13 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "failures": failures(state) if count[NodeState.FAILED] else [],
         "versions": [{"number": v.number, "at": v.at} for v in state.versions],
     }  # fmt: skip
+
+
+def _own_records(state: RunState) -> Iterable[NodeRecord]:
+    """Leave out the stages of a queue, whose cases are counted instead."""
+    if state.queue is None:
+        return state.nodes.values()
+    return (rec for name, rec in state.nodes.items() if not is_stage(state, name))
 
 
 def count_done(count: Counter[NodeState]) -> int:
@@ -169,7 +178,7 @@ def receipt(found: Receipt, evidence: Evidence | None = None) -> str:
 
 def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
     """A table with a row for each node: its state, seconds, parameters and metrics."""
-    state = view.state
+    state = with_stage_states(view.state)
     objective, ranked = directed_objective(view.dag, state.nodes), rankings(view.dag, found, state.nodes)
     groups = sorted(set(ranked.values()), key=lambda group: (group != objective, min(map(natural, group.nodes))))
     order: list[str] = []  # the objective first, then function by function, each from best to worst
@@ -297,7 +306,8 @@ def wave_progress(state: RunState) -> dict[str, Any]:
 
 
 def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
-    states = {name: state.nodes[name].state for name in names}
+    records, cases = with_stage_states(state).nodes, stage_counts(state)
+    states = {name: records[name].state for name in names}
     count = Counter(states.values())
     listed = heapq.nsmallest(MOST_NODES, names, key=lambda name: URGENCY.get(states[name], len(URGENCY)))
     return {
@@ -308,7 +318,8 @@ def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
         "running": count[NodeState.RUNNING],
         "failed": count[NodeState.FAILED],
         "nodes": [[name, states[name].value] for name in sorted(listed, key=natural)],
-        "maps": {name: line for name in listed if (line := progress_line(state.nodes[name]))},
+        "maps": {name: line for name in listed if (line := progress_line(records[name]))},
+        "cases": {name: ", ".join(cases[name]) for name in names if name in cases},
     }
 
 

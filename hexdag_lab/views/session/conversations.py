@@ -10,6 +10,7 @@ from ...core.base.safe_text import safe
 from ...core.machine.steps.unmarked_tools import describe_unmarked
 from ...core.proposals.proposal import run_of
 from ...lab import Run
+from ...runtime.publish.case_passes import was_stage
 from ...runtime.publish.conversations.conversation import RecordedConversation
 from ...runtime.publish.conversations.reader import ConversationReader
 from ...runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
@@ -25,7 +26,7 @@ from ..model.wording import NOT_SIGNED_IN
 from .call_lists import is_withheld
 from .updates import Updates
 
-MAX_OPEN = 8  #: a page that is reloaded does not close its own
+MAX_OPEN = 24  #: a page that is reloaded does not close its own; a case has one for each stage
 MAX_WRITING = 3  #: answers that are shown while they come
 HAS_RUN_AGAIN = "It has run again since, and this is its latest conversation."
 ONLY_OF_CALLS = "This widget shows only the conversations of calls that were put to the vote."
@@ -158,7 +159,8 @@ class _Followed:
         lacks_call = self._proposal and all(step.request != self._proposal for step in self._reader.steps)
         if lacks_call or (rewind and not parting):
             thread["notes"].append(HAS_RUN_AGAIN)
-        if self._may_rewind and self._viewer == state.owner and not state.finished and not self._asked.get("version"):
+        may_rewind = self._may_rewind and not was_stage(state, self._node)
+        if may_rewind and self._viewer == state.owner and not state.finished and not self._asked.get("version"):
             page.offer_rewinds(self._reader)
         return {
             "run": state.run,
@@ -172,6 +174,8 @@ class _Followed:
         }
 
     def _item_key(self, view: RunView) -> str | None:
+        if self._call is not None and was_stage(view.state, self._node):
+            return str(self._call.item)
         items, item = self._reader.items(view), self._item
         if self._call is not None:
             # By scope, because another item may have its position now.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...core.base.safe_text import safe_line
+from ...core.machine.queues.table import graph_of
 from ...lab import Run
 from ...lab.lab import lab_of
 from ...runtime.publish.run_view import reader_of
@@ -33,6 +34,8 @@ class ItemsPart(ConversationPart):
     def _parts(self, screen: RunScreen) -> ShownParts:
         view = screen.run.view
         maps = [name for name, spec in view.dag.nodes.items() if spec.each is not None]
+        if view.state.queue is not None:
+            maps = ["", *graph_of(view.state).stages, *maps]  # without a node, it shows the cases
         node = screen.node = self._node or self._asked.get("node") or next(iter(maps), "")
         screen.items = checked_query(self._asked.get("items", screen.items))
         if node in maps or self._node:

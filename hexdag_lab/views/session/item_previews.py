@@ -8,7 +8,9 @@ from contextlib import suppress
 from typing import Any
 
 from ...core.base.errors import HexdagError
+from ...core.machine.queues.table import is_stage
 from ...runtime.publish.run_view import RunView
+from ...runtime.publish.shown_cases import shown_value
 from ...runtime.publish.shown_items import ShownItems
 from ..model.call_fields import field_data
 from ..model.tool_data import FieldData, InboxRow
@@ -61,7 +63,11 @@ class _MapPreviews:
             row["item_fields"] = self._fields.get(row["id"], [])
 
     def _read(self, ids: set[str], view: RunView) -> None:
-        if self._node not in view.dag:
+        for step in view.state.steps.waiting_in(self._node):
+            if step.intent.place.stage:
+                for id_ in ids & {step.request, step.id}:
+                    self._fields[id_] = field_data(shown_value(view.cases[step.intent.place.item]))
+        if self._node not in view.dag or is_stage(view.state, self._node):
             return
         if self._items is None:
             self._items = ShownItems(view, self._node)

@@ -13,6 +13,7 @@ from ...core.base.persistent.overlay import Overlay
 from ...core.evidence.text import verdict_line
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
+from ...core.machine.queues.table import is_stage
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.runs.run import NodeRecord, NodeState
@@ -39,6 +40,7 @@ from ..model.spans import Span, Spans
 from ..model.tool_calls import grouped
 from ..render import versions
 from .call_lists import CallLists
+from .case_pages import CasePages
 from .expired import Renewals
 from .item_pages import ItemPages
 from .item_previews import ItemPreviews
@@ -75,6 +77,7 @@ class RunScreen:
         self.compared = (0, 0)
         self.items = ItemQuery(node="")
         self._item_pages = ItemPages()
+        self._case_pages = CasePages()
         self._item_previews = ItemPreviews()
         self.calls = CallLists()
 
@@ -165,8 +168,10 @@ class RunScreen:
         return {"node": panel, "more": more, **self._calls(moment, view), **self.item_parts(view)}
 
     def item_parts(self, view: RunView) -> ShownParts:
-        """The table of the selected node's items."""
-        parts = self._item_pages.parts(view, self.node, self.items)
+        """The table of the selected node's items, or of a queue's cases."""
+        has_cases = is_stage(view.state, self.node) if self.node else view.state.queue is not None
+        pages = self._case_pages if has_cases else self._item_pages
+        parts = pages.parts(view, self.node, self.items)
         if self.past is not None and (opened := parts["opened_item"]):  # a conversation is always the present one
             return {**parts, "opened_item": {**opened, "has_steps": False}}
         return parts
@@ -182,6 +187,8 @@ class RunScreen:
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""
+        if moment.state.queue is not None:  # it has no end
+            return None
         now = time.monotonic()
         if not moment.live or moment.state.resting or now >= self._estimate_due:
             self._estimate = models.seconds_left(moment.state, moment.lines)

@@ -26,6 +26,7 @@ from ...core.votes.agent import Role
 from ...core.votes.ballot import Choice, choice_of
 from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
+from ...lab.queue import Queue
 from ...lab.run_index import GOING_ON
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
@@ -338,6 +339,8 @@ def _tell(user: UserSession, run: Run, m: messages.DoTell) -> str:
 
 
 def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
+    if "case" in m and isinstance(run, Queue):
+        return user.act("retry a case", lambda by: run.retry(by=by, items=[str(m["case"])]))
     # Voters see only the old error and unchanged code.
     reason = "retry with the same code: the cause may be fixed outside it, such as a key, a server or a file"
     return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by, reason=reason))

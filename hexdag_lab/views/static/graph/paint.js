@@ -123,7 +123,7 @@ function paintNode(c, scene, item, colours, small, chosen) {
   const moneyWidth = money ? rightAligned(c, money, item, 32, colours.ink, item.w) : 0;
   const below = (g.codes[n] === FAILED && told) || (scene.stale.has(n) && STALE) || g.notes?.[n] || (!isCounted && calls) || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
   const saysMore = scene.stale.has(n) || (g.codes[n] === FAILED && told && !failures);
-  secondLine(c, items && !saysMore ? progress : below, { ...item, w: item.w - moneyWidth }, colours);
+  secondLine(c, progress && !saysMore ? progress : below, { ...item, w: item.w - moneyWidth }, colours);
   if (items) progressBar(c, items, item);
 }
 

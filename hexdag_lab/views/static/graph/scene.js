@@ -60,7 +60,8 @@ export class Scene {
     return message.nodes.map(([n]) => n);
   }
 
-  count({ items = [] }) {
+  count({ items = [], head }) {
+    this.stages = new Map(Object.entries(head?.stages ?? {}));
     for (const [n, done, failed, total] of items) {
       if (total === null) this.progress.delete(n);
       else this.progress.set(n, { done, failed, total });
@@ -70,7 +71,7 @@ export class Scene {
   // The progress of a map in words: ["42 of 50", "2 failed"]. Empty for other nodes.
   progressWords(n) {
     const items = this.progress.get(n), count = (value) => value.toLocaleString("en");
-    if (!items) return [];
+    if (!items) return this.stages?.get(this.graph.names[n]) ?? [];
     return [`${count(items.done)} of ${count(items.total)}`, ...(items.failed ? [`${count(items.failed)} failed`] : [])];
   }
 

@@ -4,6 +4,8 @@ import { type Column, createTable, functionalUpdate, getCoreRowModel, type Table
 import { useEffect, useRef } from "preact/hooks";
 import type { ItemColumn, ItemQuery, ItemTablePage, ItemTableRow } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
+import { duration, now } from "../workbench/format.js";
+import { useClock } from "../workbench/parts.js";
 import { Change } from "./fields.tsx";
 import { STATES, StateSign } from "./states.tsx";
 
@@ -11,6 +13,8 @@ export type Ask = (change: Partial<ItemQuery>) => void;
 export type GridProps = { page: ItemTablePage; query: ItemQuery; ask: Ask; table: Table<ItemTableRow> };
 
 const MIN_CHARACTERS = 12; // of a long text that stay in sight, however many columns there are
+
+export const nounOf = (page: ItemTablePage) => (page.is_queue ? "case" : "item");
 
 export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<ItemTableRow> {
   const sorting = query.sort ? [{ id: query.sort, desc: Boolean(query.descending) }] : [];
@@ -26,6 +30,7 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
       })),
     ],
     getCoreRowModel: getCoreRowModel(),
+    enableSorting: !page.is_queue,
     manualSorting: true,
     onSortingChange(update) {
       const [order] = functionalUpdate(update, sorting);
@@ -43,6 +48,7 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
 
 export function Grid({ page, query, ask, table }: GridProps) {
   const box = useRef<HTMLDivElement>(null);
+  useClock(Boolean(page.is_queue));
   const turnedBy = useRef(0); // the step of the arrow key that has turned the page
   const columns = page.columns.filter(({ id }) => table.getColumn(id)?.getIsVisible());
   const { search, only, tool, sort, descending } = page.query;
@@ -67,6 +73,7 @@ export function Grid({ page, query, ask, table }: GridProps) {
       ask({ first });
     }
   };
+  const isEmptyQueue = page.is_queue && Object.keys(page.states).length === 0;
   const isAmbiguous = (head: string) => columns.filter((other) => other.head === head).length > 1;
   return (
     <div
@@ -77,10 +84,10 @@ export function Grid({ page, query, ask, table }: GridProps) {
       aria-label="The arrow keys open an item"
       onKeyDown={move}
     >
-      <table aria-label={`Items of ${query.node}`}>
+      <table aria-label={page.is_queue ? `Cases of ${page.run}` : `Items of ${query.node}`}>
         <thead>
           <tr>
-            <Head column={table.getColumn("key")} text="#" kind="key" />
+            <Head column={table.getColumn("key")} text={page.is_queue ? "case" : "#"} kind="key" />
             {columns.map(({ id, head, is_number, empty }) => (
               <Head
                 column={table.getColumn(id)}
@@ -103,7 +110,9 @@ export function Grid({ page, query, ask, table }: GridProps) {
           ))}
         </tbody>
       </table>
-      {page.total === 0 && <p class="empty">No item matches.</p>}
+      {page.total === 0 && (
+        <p class="empty">{isEmptyQueue ? "No case has arrived yet." : `No ${nounOf(page)} matches.`}</p>
+      )}
     </div>
   );
 }
@@ -123,9 +132,13 @@ function Head({ column, text, kind, empty = 0 }: HeadProps) {
   const way = column?.getIsSorted();
   return (
     <th scope="col" class={kind} aria-sort={way ? (`${way}ending` as const) : "none"}>
-      <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
-        {text}
-      </button>
+      {column?.getCanSort() ? (
+        <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
+          {text}
+        </button>
+      ) : (
+        text
+      )}
       {empty > 0 && <small> {count(empty)} empty</small>}
     </th>
   );
@@ -133,9 +146,11 @@ function Head({ column, text, kind, empty = 0 }: HeadProps) {
 
 function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
   const of = (part: ItemColumn["part"]) => columns.filter((column) => column.part === part);
+  const texts = { ...row.cells };
+  if (row.added_at) texts.age = duration(Math.max(1, now() - row.added_at));
   const cell = ({ id, is_number, part }: ItemColumn) => (
     <td class={is_number ? "number" : ""} data-old={part === "result" ? row.old_version : null}>
-      <Clipped text={row.cells[id] ?? ""} before={row.before[id]} isWhole={is_number} />
+      <Clipped text={texts[id] ?? ""} before={row.before[id]} isWhole={is_number} />
     </td>
   );
   const results = of("result");
@@ -146,7 +161,9 @@ function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
         <StateSign state={row.state} /> {row.key}
       </th>
       {of("change").map(({ id }) => (
-        <td class={id === "refused" ? "warn" : ""}>{row.cells[id]}</td>
+        <td class={id === "refused" ? "warn" : ""} data-case={id === "stage" ? row.state : null}>
+          {row.cells[id]}
+        </td>
       ))}
       {of("item").map(cell)}
       {hasResult || results.length === 0 ? (

@@ -4,11 +4,12 @@ import { useRef, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import type { ItemQuery, ItemTablePage, OpenedItem, ShownParts } from "../messages.d.ts";
 import { count, Pager } from "../node/pager.tsx";
-import type { Go } from "../pages/actions.d.ts";
+import type { Acts, Go } from "../pages/actions.d.ts";
 import { Failure } from "../workbench/parts.js";
 import { ActionOfItem, ActionSummary } from "./changed_actions.tsx";
 import { Fields } from "./fields.tsx";
-import { type Ask, Grid, tableOf } from "./grid.tsx";
+import { type Ask, Grid, nounOf, tableOf } from "./grid.tsx";
+import { RetryCase, Stages } from "./stages.tsx";
 import { STATES, StateSign } from "./states.tsx";
 import { Toolbar } from "./toolbar.tsx";
 
@@ -16,12 +17,14 @@ export type ItemParts = Pick<ShownParts, "item_table" | "opened_item" | "items_c
 
 const MAX_BEGINNING = 80; // characters of an item above its conversation, whose prompt mostly repeats it
 
-export function Items({ parts, go }: { parts: ItemParts; go: Go }) {
+type Props = { parts: ItemParts; go: Go; acts?: Acts | undefined };
+
+export function Items({ parts, ...rest }: Props) {
   const page = parts.item_table;
-  return page ? <ItemsOfMap key={`${page.run} ${page.query.node}`} page={page} parts={parts} go={go} /> : null;
+  return page ? <ItemsOfMap key={`${page.run} ${page.query.node}`} page={page} parts={parts} {...rest} /> : null;
 }
 
-function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts; go: Go }) {
+function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) {
   const box = useRef<HTMLDivElement>(null);
   const [query, setQuery] = useState<ItemQuery>({ ...page.query, csv: 0 });
   const latest = useRef(query); // a delayed search must not undo a click
@@ -62,27 +65,30 @@ function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts
       <div class={isOpened ? "item-halves opened" : "item-halves"} data-tall={isOpened && parts.opened_item?.has_steps}>
         <div class="item-rows">
           <Grid {...props} />
-          <Pager page={page} of="items" turn={(first) => ask({ first })} />
+          <Pager page={page} of={`${nounOf(page)}s`} turn={(first) => ask({ first })} />
           {isSearched && page.total > 0 && page.total <= page.size && <p class="dim">{count(page.total)} found</p>}
         </div>
         {isOpened && parts.opened_item && (
-          <Opened key={parts.opened_item.position} of={parts.opened_item} page={page} close={close} />
+          <Opened key={parts.opened_item.position} of={parts.opened_item} page={page} close={close} acts={acts} />
         )}
       </div>
     </div>
   );
 }
 
-function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; close: () => void }) {
+type OpenedProps = { of: OpenedItem; page: ItemTablePage; close: () => void; acts: Acts | undefined };
+
+function Opened({ of, page, close, acts }: OpenedProps) {
+  const title = `${of.case ? "Case" : "Item"} ${of.key}`;
   const hasChanged = of.result.some(({ before }) => before !== null);
   const heading = hasChanged ? `Result, changed since v${page.changed?.version}` : "Result";
   const subject = of.old?.has_conversation ? { item: of.old.position, version: of.old.version } : { item: of.position };
   const documents = of.item.map(({ text }) => text).filter((text) => text.length > MAX_BEGINNING);
   const shownAbove = documents.map((text) => text.slice(0, MAX_BEGINNING));
   return (
-    <section class="opened-item" aria-label={`Item ${of.key}`} tabIndex={0}>
+    <section class="opened-item" aria-label={title} tabIndex={0}>
       <div class="item-title">
-        <b>Item {of.key}</b>
+        <b>{title}</b>
         <StateSign state={of.state} />
         <span class="dim">{STATES[of.state]?.word}</span>
         <button type="button" class="link" onClick={close}>
@@ -101,7 +107,12 @@ function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; clos
       <div data-old={of.old?.version}>
         <Fields of={of.result} />
       </div>
-      {of.has_steps && <Conversation run={page.run} node={page.query.node} {...subject} shownAbove={shownAbove} />}
+      {of.case && of.state === "failed" && acts && <RetryCase of={of.case} acts={acts} />}
+      {of.case ? (
+        <Stages of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />
+      ) : (
+        of.has_steps && <Conversation run={page.run} node={page.query.node} {...subject} shownAbove={shownAbove} />
+      )}
     </section>
   );
 }

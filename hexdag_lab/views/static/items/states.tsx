@@ -7,6 +7,8 @@ export const STATES: Record<string, { sign: string; word: string }> = {
   running: { sign: "▶", word: "Running" },
   waiting: { sign: "○", word: "Not started" },
   done: { sign: "✓", word: "Done" },
+  skipped: { sign: "–", word: "Skipped" },
+  cancelled: { sign: "⊘", word: "Cancelled" },
 };
 
 export function StateSign({ state }: { state: string }) {

@@ -4,13 +4,13 @@ import { useEffect, useState } from "preact/hooks";
 import { download } from "../graph/svg_context.js";
 import type { ItemsCsv } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
-import type { GridProps } from "./grid.tsx";
+import { type GridProps, nounOf } from "./grid.tsx";
 import { STATES } from "./states.tsx";
 
 const SEARCH_AFTER = 200; // milliseconds after the last key
 
 export function Toolbar(props: GridProps & { csv: ItemsCsv | null | undefined }) {
-  const { query, ask, csv } = props;
+  const { page, query, ask, csv } = props;
   const [remark, setRemark] = useState("");
   useEffect(() => setRemark(""), [query.search, query.only, query.tool]);
   useEffect(() => {
@@ -26,14 +26,16 @@ export function Toolbar(props: GridProps & { csv: ItemsCsv | null | undefined })
       <ToolFilter {...props} />
       <span class="ends">
         <ColumnChoice {...props} />
-        <button
-          type="button"
-          class="link"
-          title="Download the whole values of the items that match"
-          onClick={() => ask({ csv: Date.now() })}
-        >
-          CSV
-        </button>
+        {!page.is_queue && (
+          <button
+            type="button"
+            class="link"
+            title="Download the whole values of the items that match"
+            onClick={() => ask({ csv: Date.now() })}
+          >
+            CSV
+          </button>
+        )}
       </span>
       <p role="status" class="dim">
         {query.csv ? "Writing the file …" : remark || null}
@@ -42,7 +44,7 @@ export function Toolbar(props: GridProps & { csv: ItemsCsv | null | undefined })
   );
 }
 
-function Search({ query, ask }: GridProps) {
+function Search({ page, query, ask }: GridProps) {
   const [typed, setTyped] = useState(query.search ?? "");
   useEffect(() => {
     if (typed === (query.search ?? "")) return undefined;
@@ -53,7 +55,7 @@ function Search({ query, ask }: GridProps) {
     <input
       type="search"
       placeholder="Search"
-      aria-label="Search the items"
+      aria-label={`Search the ${nounOf(page)}s`}
       value={typed}
       onInput={(event) => setTyped(event.currentTarget.value)}
     />

@@ -15,15 +15,17 @@ import { STATE_SIGNS, STATE_WORDS } from "../workbench/parts.js";
  * @property {number} failed
  * @property {[string, State][]} nodes
  * @property {Record<string, string>} maps
+ * @property {Record<string, string>} cases
  * @typedef {{ count: number, current: number, shown: Wave[] }} Waves
  */
 
 /** @param {{ wave: Wave, current: boolean, selected: string, select: (node: string) => void }} props */
 function Wave({ wave, current, selected, select }) {
   const { number, name, total, done, running, failed, nodes } = wave;
-  const maps = new Map(Object.entries(wave.maps));
+  const maps = new Map(Object.entries({ ...wave.maps, ...wave.cases }));
+  const hasStages = Object.keys(wave.cases).length > 0; // which are never done
   const progress = [`${done} of ${total} done`, running && `${running} running`, failed && `${failed} failed`];
-  const text = progress.filter(Boolean).join(" · ");
+  const text = hasStages ? "for each case" : progress.filter(Boolean).join(" · ");
   /** @param {[string, State]} node */
   const button = ([node, state]) =>
     html`<button

@@ -83,7 +83,7 @@ function CellItems({ bench, parts }) {
 function Items({ bench, parts }) {
   if (parts.notice && !parts.item_table) return null;
   return html`<section>
-    <h3>Items of ${parts.place?.node}</h3>
+    <h3>${parts.item_table?.is_queue ? `Cases of ${parts.item_table.run}` : `Items of ${parts.place?.node}`}</h3>
     ${parts.item_table ? html`<${CellItems} bench=${bench} parts=${parts} />` : html`<${Empty}>There are none to show.<//>`}
   </section>`;
 }

@@ -7,6 +7,7 @@ import { Discussion, GoalAndTroubles } from "../discussion/discussion.tsx";
 import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
+import { Items } from "../items/items.tsx";
 import { RunCalls } from "../node/calls.tsx";
 import { WithConversations } from "../conversation/conversation.tsx";
 import { GroupPanel } from "../node/group.tsx";
@@ -118,23 +119,25 @@ export function Graph({ bench, node, groups = true, unlabelled = false, outlined
 export function Header({ run, nav, me, bench }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
+  const progress = run.queue ? [run.queue.counts] : [(run.nodes > 0 || !run.goal) && `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`];
   const facts = [
-    ...(run.thinking ?? []).slice(0, 2), (run.nodes > 0 || !run.goal) && `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
+    ...(run.thinking ?? []).slice(0, 2), ...progress, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
     run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost,
   ].filter(Boolean);
   const may = me.name && !run.past && !run.finished;
   return html`<header class="top">
     <${Subject} run=${run.run} nav=${nav} go=${(change) => bench.go(change)} />
-    <span class="dim">v${run.version}</span>
+    <span class="dim">${run.queue && "queue · "}v${run.version}</span>
     <${Chip} tone=${run.word === "Waits for you" ? "needs" : run.status.toLowerCase()} text=${run.past ? "Earlier" : run.word} />
     ${run.chips.map((chip) => html`<${Chip} key=${chip.text} tone=${chip.tone} text=${chip.text} title="Find them" onClick=${() => bench.find(chip.search)} />`)}
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
     <span class="acts">${may && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
-      <${Twice} label="Cancel" again="Cancel the run?" act=${() => steer("cancel")} />`}
+      <${Twice} label="Cancel" again=${run.queue ? "End the queue and all its open cases?" : "Cancel the run?"} act=${() => steer("cancel")} />`}
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
     ${said && html`<span role="status" class="bad">${said}</span>`}
     ${run.dry_run && html`<p class="dry-run">${run.dry_run}</p>`}
+    ${run.queue?.warnings.map((text) => html`<p key=${text} class="warn queue-warning">${text}</p>`)}
     <${GoalAndTroubles} goal=${run.goal} troubles=${run.troubles} /></header>`;
 }
 
@@ -157,7 +160,7 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const { run, decisions = [], questions = [], node, more = {}, group, pane, me } = parts, [side, turn] = useState("decisions");
   const selected = node?.node ?? (group ? bench.groupName : "");
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
-  const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map));
+  const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map || run.queue));
   const hasResult = !isWide && parts.final_results?.length > 0;
   const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
   const hasInbox = !isDiscussed && needsWholeWidth(parts, decisions.filter(isOpen), outline.isSmall && !selected);
@@ -171,6 +174,7 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
       <button type="button" class="link" onClick=${() => setWantsGraph(hasStrip)}>${hasStrip ? "Show the graph" : "Hide the graph"}</button></div>`}
     <section class="picture" aria-label="Graph" hidden=${hasStrip}><${Graph} bench=${bench} node=${node?.node ?? ""} outlined=${setOutline} /></section>
     ${hasResult && html`<${FinalResults} all=${parts.final_results} go=${go} />`}
+    ${run.queue && !selected && html`<section class="cases" aria-label="Cases"><${Items} parts=${parts} go=${go} acts=${may ? acts : undefined} /></section>`}
     <aside class=${open === "decisions" && (waiting > 0 || (isDiscussed && !run.nodes)) ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)

@@ -1,0 +1,53 @@
+"""What the header and the graph say about a queue."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from ...core.base.speedups import last_answer
+from ...core.base.wording import counted
+from ...core.machine.explain.stage_progress import case_counts, describe_counts, stage_state
+from ...core.machine.explain.why import why_no_case_begins
+from ...core.machine.queues.table import graph_of, queue_of
+from ...core.machine.state import RunState
+from . import wording
+from .item_data import QueueHead
+
+MAX_WARNING = 500  #: characters
+FLAG_ADVICE = "If each message is a case of its own, put the message's id into the key."
+
+
+def queue_head(state: RunState) -> QueueHead:
+    queue = queue_of(state)
+    warnings = [why_no_case_begins(state)] if queue.count("waiting") else []
+    if queue.changed:
+        keys = counted(queue.changed, "flagged key")
+        warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
+    return {
+        "counts": f"{counted(queue.total, 'case')}: {describe_counts(state)}" if queue.total else "no cases yet",
+        "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
+    }
+
+
+def stage_counts(state: RunState) -> dict[str, list[str]]:
+    """Return the words on each stage, such as ["3 running, 40 done", "1 failed"]. Other runs have none."""
+    if state.queue is None:
+        return {}
+    stages = graph_of(state).stages
+    words = {}
+    for stage in stages:
+        counts = Counter(case_counts(state, stage))
+        parts = [f"{counts[name]:,} {name}" for name in ("running", "asking", "waiting", "done") if counts[name]]
+        words[stage] = [", ".join(parts) or "0 done"]
+        if counts["failed"]:
+            words[stage].append(f"{counts['failed']:,} failed")
+    return words
+
+
+@last_answer
+def with_stage_states(state: RunState) -> RunState:
+    """Return a run for drawing, in which each stage has the state of its cases. Its own record never moves."""
+    if state.queue is None:
+        return state
+    records = {name: state.nodes[name]._replace(state=stage_state(state, name)) for name in graph_of(state).stages}
+    return state._replace(nodes=state.nodes.update(records))
