@@ -20,7 +20,7 @@ from typing import Any
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import brief
 from ..core.base.limits import MOST_FILE, check_file
-from ..worker.queues.keys import keyed_cases
+from ..worker.cases.keys import keyed_cases
 
 DELIMITERS = ",;\t|"
 MAX_TITLE_ROWS = 20  #: above the header

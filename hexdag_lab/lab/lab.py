@@ -57,7 +57,7 @@ from ..runtime.process_ids import check_system
 from ..runtime.publish.feed import Feed
 from ..runtime.stores import checked_store
 from ..runtime.stream_encoding import tolerate_any_text
-from ..worker.queues.keys import keyed_cases
+from ..worker.cases.keys import keyed_cases
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests

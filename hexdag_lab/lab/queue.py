@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -16,9 +17,11 @@ from ..core.base.wording import counted
 from ..core.dag.node import NodeRef
 from ..core.machine import messages as ms
 from ..core.machine.queues.table import graph_of, is_stage, queue_of
+from ..core.machine.queues.troubles import describe_failed_poll, describe_outage, troubles
+from ..core.machine.state import RunState
 from ..core.runs.run import RunStatus
 from ..runtime.publish.cases import CaseList
-from ..worker.queues.keys import keyed_cases
+from ..worker.cases.keys import keyed_cases
 from .kernel import in_cell
 from .lazy_results import LazyResults
 from .proposal import ProposalHandle
@@ -193,16 +196,19 @@ class Queue(Run):
         """
         known = KnownCases(self.state)
         try:
-            wait(self.feed, known.have_ended, timeout, known.people_needed)
+            wait(self.feed, _telling_of_outage(known.have_ended), timeout, known.people_needed)
         except TimeoutError as error:
             unloadable = queue_of(self.state).unloadable.items()
             reasons = [f"a worker cannot load v{version}: {why.failure}" for version, why in unloadable]
+            reasons += troubles(self.state)
+            if not known.has_polled(self.state):
+                reasons.append("a poll is still under way")
             raise TimeoutError("; ".join([str(error), f"it has {self.cases}", *reasons])) from None
         return self._outcome()
 
     async def _awaited(self) -> dict[str, Any]:
         known = KnownCases(self.state)
-        await awaited(self.feed, known.have_ended, known.people_needed)
+        await awaited(self.feed, _telling_of_outage(known.have_ended), known.people_needed)
         return await asyncio.to_thread(self._outcome)
 
     def wait_for_inbox(self, timeout: float | None = None) -> list[ProposalHandle | QuestionHandle]:
@@ -214,8 +220,14 @@ class Queue(Run):
         Raises:
             TimeoutError: After `timeout` seconds.
         """
-        wait(self.feed, KnownCases(self.state).stand_still, timeout, lambda _: "", mentions_rejections=False)
+        stand_still = _telling_of_outage(KnownCases(self.state).stand_still)
+        wait(self.feed, stand_still, timeout, lambda _: "", mentions_rejections=False)
+        self._warn_of_failed_poll()
         return self.inbox()
+
+    def _warn_of_failed_poll(self) -> None:
+        if text := describe_failed_poll(self.state):
+            warn_user(safe(text), UserWarning)
 
     def _outcome(self) -> dict[str, Any]:
         self._connection.surroundings.warn(self.id)
@@ -225,6 +237,7 @@ class Queue(Run):
         for name in failed_shared_nodes(view.state):
             text = f"no case of queue {self.id} can begin, because {name} has failed: {view.node(name).failure}"
             raise RunFailed(f"{text}; retry({name!r}) runs it again", {})
+        self._warn_of_failed_poll()
         if view.cases.counts.get("failed"):
             failed = view.cases.page(only="failed", size=MAX_NAMED)
             errors = "; ".join(f"{case.key} in {case.stage}: {case.error}" for case in failed.cases)
@@ -236,6 +249,20 @@ class Queue(Run):
         if self._connection.feed(self.id).deleted:
             return f"<Queue {self.id}: deleted>"
         return safe_line(f"<Queue {self.id}: {self.status}, v{self.state.version}, {self.cases}>")
+
+
+def _telling_of_outage(is_over: Callable[[RunState], bool]) -> Callable[[RunState], bool]:
+    """An outage can make a wait last for hours, so the user hears of it once."""
+    has_told = False
+
+    def check(state: RunState) -> bool:
+        nonlocal has_told
+        if not has_told and queue_of(state).count("waiting") and (text := describe_outage(state)):
+            has_told = True
+            print(safe(f"{text}. It goes on if you interrupt this wait."), file=sys.stderr)
+        return is_over(state)
+
+    return check
 
 
 Run._queue_type = Queue

@@ -36,6 +36,7 @@ from .calls import (
     validated_output,
     with_positional,
 )
+from .cases.offers import polled_cases
 from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend
 from .failures import ExplainedFailure, failure_of
@@ -161,6 +162,7 @@ def _run_attempt(
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, say)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
+                cases = polled_cases(value, world.keep) if task.is_source and task.is_in_run else ()
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)
@@ -188,6 +190,7 @@ def _run_attempt(
             files=files,
             output=showing.output(),
             used_dry_run=scope.attempt.has_used_dry_run,
+            cases=cases,
         )
         outcome = _finished(task, made.apart(), succeeded, say, world)
         showing.follow(task.node, say)
@@ -459,7 +462,9 @@ def _finished(
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)
-    if made.size <= values.INLINE:
+    if task.is_source and task.is_in_run and world.keep is not None:  # equal polls then share one blob
+        report(_written(made, world))
+    elif made.size <= values.INLINE:
         report(made.kept())
     elif at_once:
         report(_written(made, world))

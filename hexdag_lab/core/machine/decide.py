@@ -28,7 +28,7 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
-from .queues import commands, walkers
+from .queues import commands, polls, walkers
 from .queues import reports as case_reports
 from .queues.table import is_stage
 from .reuse import reuse
@@ -258,6 +258,12 @@ def _no_study(step: Step, m: ms.Message) -> None:
     step.reply(Refused(f"{step.state.run} is a run, not a study", rule="study", fix="open one with run.improve(…)"))
 
 
+def _succeeded(step: Step, m: ms.Succeeded) -> None:
+    if m.cases:
+        polls.take_cases(step, m)
+    attempts.succeeded(step, m)
+
+
 def _suspended(step: Step, m: ms.Suspended) -> None:
     if m.gave_up:
         waits.give_up(step, m)
@@ -274,6 +280,8 @@ def _tick(step: Step, m: ms.Tick) -> None:
         holding.holds_due(step)
         if step.state.queue is not None:
             walkers.reloads_due(step)
+            walkers.probe_due(step)
+            polls.start_if_due(step)
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
@@ -296,6 +304,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.AddCases: commands.add,
     ms.RetryCases: commands.retry,
     ms.CancelCases: commands.cancel,
+    ms.Poll: polls.request,
     ms.Join: _join,
     ms.Leave: _leave,
     ms.Attach: _attach,
@@ -351,7 +360,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.PoolChanged: attempts.pool_changed,
     ms.WorkerSeen: attempts.worker_seen,
     ms.Started: attempts.started,
-    ms.Succeeded: attempts.succeeded,
+    ms.Succeeded: _succeeded,
     ms.Failed: attempt_failures.failed,
     ms.Skipped: attempt_failures.skipped,
     ms.Lost: attempt_failures.lost,

@@ -55,6 +55,9 @@ from .queues.events import CasesAdded as CasesAdded
 from .queues.events import CasesLeased as CasesLeased
 from .queues.events import CasesMoved as CasesMoved
 from .queues.events import LoadDue as LoadDue
+from .queues.events import PollRequested as PollRequested
+from .queues.events import PollStarted as PollStarted
+from .queues.events import ProbeDue as ProbeDue
 from .queues.events import QueueTermsSet as QueueTermsSet
 from .queues.events import StageEnded as StageEnded
 from .queues.events import WalkerChanged as WalkerChanged
@@ -968,7 +971,7 @@ AnyEvent = (
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced
     | CaseEnded | CaseRetried | CasesAdded | CasesLeased | CasesMoved
-    | LoadDue | QueueTermsSet | StageEnded | WalkerChanged
+    | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
@@ -977,7 +980,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    NodePaced, ToolPolicySet,
+    NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseRetried, CasesAdded, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

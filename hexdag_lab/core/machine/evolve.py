@@ -46,8 +46,10 @@ from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
+from .queues.evolve_polls import follow_source
 from .queues.evolve_queue import QUEUE_FOLLOW_UPS, QUEUES
 from .queues.state import QueueState
+from .queues.table import is_source
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
 from .steps.evolve_cases import CASES
@@ -70,6 +72,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
         changed = count_restart(state, changed, event)
     if state.queue is not None and (follow_up := QUEUE_FOLLOW_UPS.get(type(event))) is not None:
         changed = follow_up(state, changed, event)
+    if changed.queue is not None and (changed.nodes is not state.nodes or type(event) is ev.QueueTermsSet):
+        changed = follow_source(changed, event.at)
     if (changed.steps.parked or changed.steps.given_up) and changed.nodes is not state.nodes:
         changed = without_ended_waits(changed)
     if changed.moves:
@@ -92,6 +96,8 @@ def is_hooked(state: RunState, event: ev.AnyEvent) -> bool:
     """Whether agents' `on_event` gets an event. It gets no votes on tools, which have customers' data."""
     if type(event) in _UNHOOKED:
         return False
+    if state.queue is not None and isinstance(event, ev.NodeStarted | ev.NodeSucceeded):
+        return not is_source(state, event.node)  # or an agent would pay a model for each poll
     if not state.tools.opened:
         return True
     proposal = event.proposal

@@ -124,6 +124,11 @@ class CancelCases(_Order):
 
 
 @record
+class Poll(_Order):
+    """Run the source node of a queue again."""
+
+
+@record
 class TellAgent(_Order):
     """A person's message to an agent. The answer is the id of its turn."""
 
@@ -568,6 +573,7 @@ class Succeeded(_OfAttempt):
     wrote: tuple[str, ...] = ()
     fingerprint: Fingerprint | None = None
     used_dry_run: bool = False
+    cases: tuple[tuple[NewCase, ...], ...] = ()  #: of a queue's source, in batches that fit into a row
 
 
 @record
@@ -828,7 +834,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases
+    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
@@ -842,5 +848,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
-    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases,
+    CountUses, SetToolPolicy, SetQueueTerms, AddCases, RetryCases, CancelCases, Poll,
 )  # fmt: skip

@@ -336,6 +336,10 @@ class RunState(NamedTuple):
         times += self._asked().dues
         if self.queue is not None:
             times += [failed.due for failed in self.queue.unloadable.values() if failed.due is not None]
+            if self.queue.outage is not None and self.queue.outage.due is not None:
+                times.append(self.queue.outage.due)
+            if self.queue.polls.due is not None and self.status is RunStatus.RUNNING:
+                times.append(self.queue.polls.due)
         times += [due for due in map(self.due_of, self.holds) if due is not None]
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)

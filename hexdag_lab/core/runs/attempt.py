@@ -93,6 +93,7 @@ class Task(NamedTuple):
     dry_run: DryRun | None = None  # None: its run is real
     stages: tuple[StageTask, ...] = ()  # of a walker, which runs the cases of a queue
     stage_codes: tuple[bytes, ...] = ()  # their code, which the leader adds
+    is_source: bool = False  # its result has the cases of a queue
 
     @property
     def id(self) -> AttemptId:

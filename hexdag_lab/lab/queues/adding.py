@@ -13,7 +13,7 @@ from ...core.machine import messages as ms
 from ...core.machine.queues.table import queue_of
 from ...core.runs.value import Kept
 from ...runtime.artifacts.shipping import Shipping
-from ...worker.queues.offers import batches, new_cases
+from ...worker.cases.offers import MAX_INLINE, batches, new_cases
 from ...worker.results.stored import as_blob
 from ...worker.steps.dry_guards import is_loading_dry_run
 from ...worker.steps.dry_listing import dry_scope, is_dry_child
@@ -21,7 +21,6 @@ from ..connection.connection import Connection
 from ..results import warn_user
 from .sending import send
 
-MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
 MAX_BATCH = 500_000  #: bytes of one command, so that running cases get their turn between two
 
 

@@ -90,8 +90,10 @@ def _has_asking_shared_node(state: RunState) -> bool:
 
 
 def _is_polling(state: RunState, start: RunState) -> bool:
-    source = state.nodes.get(queue_of(state).terms.source)
-    return source is not None and source.state not in SETTLED
+    """Later polls do not count, or a short `every=` would keep a wait from ending."""
+    then, now = queue_of(start).polls, queue_of(state).polls
+    is_behind = now.ended < then.ended + then.is_under_way + then.is_requested
+    return is_behind and (now.is_under_way or now.is_requested)
 
 
 def _are_agents_busy(state: RunState) -> bool:

@@ -17,6 +17,7 @@ from ...core.machine.explain.dry_runs import marked, status_text
 from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.explain.title import change_without_reasons
 from ...core.machine.questions.questions import may_answer, unanswered
+from ...core.machine.queues.state import QueueState
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.finding import noise_of
@@ -28,11 +29,12 @@ from ...core.runs.experiment import BASELINE, ControlOutcome
 from ...core.runs.question import Question
 from ...core.runs.run import NodeState, RunStatus
 from ...core.studies.terms import describe_count, parent_of
-from ...core.votes.agent import Seat
+from ...core.votes.agent import Role, Seat
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 
 WORDS = 500  #: characters of the proposer's reason that go along
+MIN_FAILED_POLLS = 3  #: in a row, before people are told
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 
 
@@ -87,6 +89,8 @@ def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
         if state.at >= since:
             yield _at_rest(state)
         return
+    if state.queue is not None:
+        yield from _queue_notices(state, state.queue)
     by_topic: dict[str, list[Notice]] = {}
     for notice in _decisions(state, now):
         by_topic.setdefault(notice.topic or notice.id, []).append(notice)
@@ -120,6 +124,38 @@ def _decisions(state: RunState, now: float) -> Iterator[Notice]:
                 yield _question(NoticeKind.NEEDED, state, question, seat)
                 if question.due is not None and now >= remind_at(seat, question.at, question.due):
                     yield _question(NoticeKind.REMINDER, state, question, seat)
+
+
+def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
+    """They name only the type of an error, because its message may have customers' data."""
+    outage, polls = queue.outage, queue.polls
+    if outage is not None:
+        reason = (
+            f"{queue.failed_in_a_row} cases in a row have failed, the last with {outage.failure.kind}. "
+            "The queue tries one waiting case at growing intervals, until one succeeds. Then retry the failed cases."
+        )
+        yield from _of_queue(state, f"outage/{outage.since:.3f}", "has an outage", reason)
+    if polls.failure is not None and polls.failures >= MIN_FAILED_POLLS:
+        reason = f"{polls.failures} polls in a row have failed, the last with {polls.failure.kind}. It keeps trying."
+        yield from _of_queue(state, f"poll/{polls.ended - polls.failures}", f"cannot read {queue.terms.source}", reason)
+
+
+def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:
+    steering = (seat.id for seat in state.seats.values() if seat.human and seat.role is Role.ORCHESTRATOR)
+    for person in sorted({state.owner, *steering}):
+        id_ = f"{state.run}/{subject}/{person}"
+        body = {
+            "schema": 1,
+            "id": id_,
+            "type": NoticeKind.FAILED.value,
+            "person": person,
+            "run": state.run,
+            "kind": "queue",
+            "summary": f"queue {state.run} {problem}",
+            "by": state.owner,
+            "reason": reason,
+        }
+        yield Notice(id_, body)
 
 
 def _study_notices(state: RunState, study: StudyState, since: float) -> Iterator[Notice]:

@@ -8,8 +8,8 @@ from typing import Any
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.machine.state import RunState
 from ...core.machine.steps.record import NEW_SCOPE, ScopeRecord
+from ...worker.cases.keys import case_key
 from ...worker.maps.identity import ContentIds
-from ...worker.queues.keys import case_key
 from .latest_passes import LatestPasses, PassEntry, entries_in
 
 

@@ -18,7 +18,7 @@ from ...core.machine.queues.table import graph_of, queue_of
 from ...core.runs.cases import CaseRecord as CaseRow
 from ...core.runs.cases import CaseState
 from ...core.runs.value import DATA_CODECS, Kept
-from ...worker.queues.keys import case_key
+from ...worker.cases.keys import case_key
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of
 from .step_list import RecordedStep

@@ -29,7 +29,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask, resume
-from ..queues.table import is_stage
+from ..queues.table import is_source, is_stage
 from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
@@ -45,6 +45,7 @@ from .lost_results import make_again, needed
 from .readiness import current_wave
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
+POLL_TIMEOUT = 300.0  #: seconds, by default. A source that hangs would otherwise end all polls, unnoticed
 _RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
 
 
@@ -162,7 +163,7 @@ def _may_go(state: RunState, name: str, last_wave: int | None) -> bool:
 def _is_gate(state: RunState, spec: NodeSpec) -> bool:
     """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already,
     saves items, or would hold a lease, or a place in its lane, that others could use."""
-    if spec.each is not None:
+    if spec.each is not None or is_source(state, spec.name):
         return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
@@ -204,7 +205,7 @@ def task_of(state: RunState, name: str) -> Task:
         params=spec.data, inputs=(*_given(state, name), *_from_upstream(state, entry)),
         requires=frozenset(spec.requires), priority=state.ranks.get(name, 0),
         durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
-        each=each, timeout=None if each else spec.timeout,
+        each=each, timeout=None if each else _timeout_of(state, spec), is_source=is_source(state, name),
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,
@@ -218,6 +219,12 @@ def task_of(state: RunState, name: str) -> Task:
         steps=earlier_steps(state, name), is_exclusive=spec.exclusive is not None,
         goal=state.discussion.goal if spec.agent else "", dry_run=state.dry_run,
     )  # fmt: skip
+
+
+def _timeout_of(state: RunState, spec: NodeSpec) -> float | None:
+    if spec.timeout is None and is_source(state, spec.name):
+        return POLL_TIMEOUT
+    return spec.timeout
 
 
 def _may_spread(state: RunState, spec: NodeSpec) -> bool:

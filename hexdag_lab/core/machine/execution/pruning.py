@@ -18,6 +18,7 @@ from ...runs.run import NodeRecord, NodeState, Tried
 from ...runs.value import Kept
 from ...votes.agent import Role
 from .. import events as ev
+from ..queues.table import queue_of, records_of
 from ..state import RunState
 
 KEEP = 3  #: the latest versions whose results stay, by default
@@ -116,6 +117,8 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
     for trial in state.trial_records.values():
         yield from (batch for items in trial.items.values() for batch in (*items.saved, *items.rows))
         yield from (entry.outcome.value for entry in trial.steps.entries.values() if entry.outcome is not None)
+    if state.queue is not None:
+        yield from _used_by_cases(state)
     yield from (held[2] for held in state.held.values())
     yield from (tried.result for tried in _tried(state, open_=True))
     for proposal in state.proposals.values():
@@ -125,6 +128,16 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
                 yield outcome.result
         if not proposal.terminal:
             yield from (made.result for made in proposal.made)
+
+
+def _used_by_cases(state: RunState) -> Iterator[Kept | None]:
+    """Equal values share a blob, so that of an old shared result may also be a case's own."""
+    cases = queue_of(state).cases
+    for case in cases.values():
+        yield case.value
+        yield from (result.value for result in case.results.values())
+    for version in {case.version for case in cases.values() if case.is_open and case.version}:
+        yield from (rec.result for rec in records_of(state, version).values())
 
 
 def _tried(state: RunState, *, open_: bool) -> list[Tried]:

@@ -46,14 +46,14 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         rec = nodes[name]
         outstanding -= rec.submitted
         left += rec.state in SETTLED
-        fresh = _untried(rec)._replace(state=NodeState.WAITING, submitted=False, result=None, why=_why(name, e))
+        fresh = untried(rec)._replace(state=NodeState.WAITING, submitted=False, result=None, why=_why(name, e))
         asked = name in e.changeset.results and not rec.why_stale and not dag.dependencies(name) & reopened
         fresh = fresh._replace(reuse=made_again(rec.reuse) if asked else Reuse(made=rec.reuse.made), place="")
         fresh = fresh._replace(items=_items_kept(name, rec, e, is_asked=asked))
         nodes = nodes.set(name, fresh._replace(saved=None, waits_for="", decision=None, failure=None))
     for name in e.changeset.changed:
         if name not in reopened and nodes[name].state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-            nodes = nodes.set(name, _untried(nodes[name])._replace(items=nodes[name].items.reopened().uncounted()))
+            nodes = nodes.set(name, untried(nodes[name])._replace(items=nodes[name].items.reopened().uncounted()))
     for name, outcome in e.changeset.results.items():
         if outcome is not None:
             rec = nodes[name]
@@ -131,7 +131,7 @@ def _unstored(state: RunState, replaced: list[str]) -> tuple[tuple[str, int, int
 def _with_outcome(rec: NodeRecord, outcome: Outcome, version: int, optional: bool) -> NodeRecord:
     """The record of a node that gets its result from a change, or its outcome from an earlier version."""
     failed, skipped = outcome.state is NodeState.FAILED, outcome.state is NodeState.SKIPPED
-    return _untried(rec)._replace(
+    return untried(rec)._replace(
         state=outcome.state, submitted=False, result=outcome.result, seconds=outcome.seconds, why=outcome.why,
         failure=outcome.failure, code=outcome.code, stale=outcome.stale, set_by=outcome.by, version=version,
         preview=outcome.preview, reuse=UNUSED, saved=None, waits_for="", place="", excused=failed and optional,
@@ -190,7 +190,7 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
     return f"{first_few(names, 3)} changed" if names else f"it was changed in v{version}"
 
 
-def _untried(rec: NodeRecord) -> NodeRecord:
+def untried(rec: NodeRecord) -> NodeRecord:
     """Another definition has all its attempts before it, and need not sit out the backoff of the old one."""
     return rec._replace(
         failures=0, lost=0, due=None, sees=0, decisions=FrozenDict(), declined=False, excused=False, rescue=None

@@ -12,6 +12,7 @@ from ...votes.agent import ANSWER_SECONDS, Seat
 from .. import events as ev
 from .. import messages as ms
 from ..execution.holds import holders, holds_after, may_hold_below
+from ..queues.table import is_source
 from ..state import AgentHold, RunState
 from ..step import Step
 
@@ -22,6 +23,8 @@ def begin_holds(step: Step) -> None:
         return
     for seat in holders(step.state):
         for event in list(step.events):
+            if is_source(step.state, event.node or ""):  # no stage waits for its result
+                continue
             if event.node and holds_after(seat, event.kind, event.node) and event.node in step.state.nodes:
                 about = {"node": event.node, "version": step.state.version, "event": event.seq}
                 step.emit(ev.HoldBegan, agent=seat.id, seconds=seat.seconds or ANSWER_SECONDS, **about)

@@ -17,7 +17,7 @@ from .retries import plan_retry
 from .table import queue_of, waiting_steps
 
 
-def _refusal(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
+def refusal_for(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
     if state.queue is None:
         return Refused(f"{state.run} is a run, not a queue", rule="queue", fix="make one with lab.queue(name, dag)")
     if state.resting:
@@ -29,7 +29,7 @@ def _refusal(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | No
 
 
 def set_terms(step: Step, m: ms.SetQueueTerms) -> None:
-    if (refused := _refusal(step.state, m.by)) is not None:
+    if (refused := refusal_for(step.state, m.by)) is not None:
         return step.reply(refused)
     terms = queue_of(step.state).terms
     if m.terms.source != terms.source:
@@ -41,7 +41,7 @@ def set_terms(step: Step, m: ms.SetQueueTerms) -> None:
 
 
 def add(step: Step, m: ms.AddCases) -> None:
-    step.reply(_refusal(step.state, m.by) or add_cases(step, m.cases, m.by, done=m.done))
+    step.reply(refusal_for(step.state, m.by) or add_cases(step, m.cases, m.by, done=m.done))
 
 
 def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = False) -> list[str]:
@@ -64,7 +64,7 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
 
 
 def retry(step: Step, m: ms.RetryCases) -> None:
-    if (refused := _refusal(step.state, m.by, m.keys or ())) is not None:
+    if (refused := refusal_for(step.state, m.by, m.keys or ())) is not None:
         return step.reply(refused)
     queue = queue_of(step.state)
     if m.keys is None:
@@ -83,7 +83,7 @@ def retry(step: Step, m: ms.RetryCases) -> None:
 
 
 def cancel(step: Step, m: ms.CancelCases) -> None:
-    if (refused := _refusal(step.state, m.by, m.keys)) is not None:
+    if (refused := refusal_for(step.state, m.by, m.keys)) is not None:
         return step.reply(refused)
     cases = filter(None, map(queue_of(step.state).cases.get, dict.fromkeys(m.keys)))
     unfinished = [case for case in cases if case.is_open or case.state == "failed"]

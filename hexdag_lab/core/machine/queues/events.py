@@ -38,6 +38,26 @@ class CasesAdded(Event):
 
 
 @record
+class PollStarted(Event):
+    """The source `node` of a queue runs again."""
+
+    node: str
+    version: int
+
+
+@record
+class PollRequested(Event):
+    """Another poll follows the one under way."""
+
+    by: str
+
+
+@record
+class ProbeDue(Event):
+    """A queue in an outage may try one more case."""
+
+
+@record
 class WalkerChanged(Event):
     """A task that runs the cases of a version was submitted, has started or has ended."""
 

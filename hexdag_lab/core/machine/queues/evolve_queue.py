@@ -11,6 +11,8 @@ from ...runs.run import backoff
 from .. import events as ev
 from ..model_calls.evolve_calls import receipt_of
 from ..state import RunState
+from . import outages
+from .evolve_polls import poll_requested, poll_started
 from .state import LoadFailure, QueueState, Walker
 from .table import graph_of, queue_of
 
@@ -47,6 +49,7 @@ def _at_next_stage(state: RunState, case: CaseRecord) -> CaseRecord:
 
 
 def _cases_leased(state: RunState, e: ev.CasesLeased) -> RunState:
+    state = state._replace(queue=outages.after_lease(queue_of(state), e.keys))
     rows = []
     for case in map(queue_of(state).cases.__getitem__, e.keys):
         case = case._replace(
@@ -57,6 +60,8 @@ def _cases_leased(state: RunState, e: ev.CasesLeased) -> RunState:
 
 
 def _cases_moved(state: RunState, e: ev.CasesMoved) -> RunState:
+    if e.state == "asking":
+        state = state._replace(queue=outages.after_asking(queue_of(state), e.keys))
     cases = map(queue_of(state).cases.__getitem__, e.keys)
     return _with_cases(state, [case._replace(state=e.state, walker=0 if e.returned else case.walker) for case in cases])
 
@@ -73,6 +78,7 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
 def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     case = queue_of(state).cases[e.key]
     case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at)
+    state = state._replace(queue=outages.after_end(queue_of(state), case))
     return _with_cases(state, [case])
 
 
@@ -137,6 +143,9 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.CaseRetried: _case_retried,
     ev.WalkerChanged: _walker_changed,
     ev.LoadDue: _load_due,
+    ev.PollStarted: poll_started,
+    ev.PollRequested: poll_requested,
+    ev.ProbeDue: lambda state, e: state._replace(queue=outages.allow_probe(queue_of(state))),
 }
 
 
@@ -158,6 +167,10 @@ def _run_ended(before: RunState, state: RunState, e: ev.Event) -> RunState:
 
 def _pool_changed(before: RunState, state: RunState, e: ev.Event) -> RunState:
     return state._replace(queue=queue_of(state)._replace(full_at=None))
+
+
+def _repaired(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    return state._replace(queue=outages.after_repair(queue_of(state)))
 
 
 def _with_row(state: RunState, case: CaseRecord) -> RunState:
@@ -193,6 +206,8 @@ def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunS
 
 QUEUE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.RunAttached: _without_walkers,
+    ev.VersionCommitted: _repaired,
+    ev.CaseRetried: _repaired,
     ev.RunEnding: _run_ended,
     ev.RunFinished: _run_ended,
     ev.PoolOffered: _pool_changed,

@@ -13,6 +13,7 @@ from ..execution.attempts import capable
 from ..execution.concurrency import is_serial
 from ..execution.leases import FULL_SECONDS, JOIN_SECONDS
 from ..state import RunState
+from .outages import max_fresh
 from .state import Walker
 from .table import graph_of, queue_of, records_of
 
@@ -61,7 +62,7 @@ def waiting_versions(state: RunState) -> set[int]:
     if state.status is not RunStatus.RUNNING:
         return set()
     versions = {case.version for case in map(queue.cases.__getitem__, queue.resumed) if not case.walker}
-    if queue.fresh is not None:
+    if queue.fresh is not None and max_fresh(queue) != 0:
         versions.add(state.version)
     return {version for version in versions if _has_inputs(state, version)}
 
@@ -77,7 +78,7 @@ def _ready_cases(state: RunState, versions: set[int]) -> Iterator[CaseRecord]:
     resumed = sorted(map(queue.cases.__getitem__, queue.resumed), key=lambda case: case.number)
     in_place = [case for case in resumed if case.walker]
     returned = [case for case in resumed if not case.walker and case.version in versions]
-    fresh = queue.fresh_cases() if state.version in versions else iter(())
+    fresh = islice(queue.fresh_cases(), max_fresh(queue)) if state.version in versions else iter(())
     return chain(in_place, merge(returned, fresh, key=lambda case: case.number))
 
 

@@ -45,6 +45,41 @@ class LoadFailure(NamedTuple):
     due: float | None
 
 
+class Polls(NamedTuple):
+    """The runs of a source node.
+
+    Attributes:
+        ended: How many have ended. `failures` counts the latest ones that have failed.
+        read_at: The end of the last one that has not failed.
+        is_requested: Whether somebody has asked for another after the one under way.
+        due: When the next one starts.
+    """
+
+    ended: int = 0
+    ended_at: float = 0.0
+    read_at: float | None = None
+    failure: Failure | None = None
+    failures: int = 0
+    is_under_way: bool = False
+    is_requested: bool = False
+    due: float | None = None
+
+
+class Outage(NamedTuple):
+    """A time in which all cases fail.
+
+    Attributes:
+        probe: The key of the case that is being tried. `tries` counts those that have failed.
+        due: When the next one may begin; None once that time has come.
+    """
+
+    since: float
+    failure: Failure
+    tries: int
+    due: float | None
+    probe: str = ""
+
+
 @wide
 class QueueState(NamedTuple):
     """All cases of a queue.
@@ -68,6 +103,9 @@ class QueueState(NamedTuple):
     arrivals: tuple[tuple[str, ...], ...] = ((),)
     counts: FrozenDict[int] = FrozenDict()
     changed: int = 0
+    polls: Polls = Polls()
+    failed_in_a_row: int = 0
+    outage: Outage | None = None
     fresh: Heap = None
     resumed: frozenset[str] = frozenset()
     walkers: FrozenDict[Walker] = FrozenDict()

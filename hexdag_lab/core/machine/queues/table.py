@@ -27,6 +27,10 @@ def is_stage(state: RunState, node: str) -> bool:
     return state.queue is not None and node in graph_of(state).stages
 
 
+def is_source(state: RunState, node: str) -> bool:
+    return state.queue is not None and node == state.queue.terms.source
+
+
 def records_of(state: RunState, version: int) -> Mapping[str, NodeRecord]:
     """Return the records with the shared results that the cases of a version get."""
     return state.nodes if version == state.version else state.versions[version - 1].nodes

@@ -142,6 +142,12 @@ def reloads_due(step: Step) -> None:
             step.emit(ev.LoadDue, version=int(version))
 
 
+def probe_due(step: Step) -> None:
+    outage = queue_of(step.state).outage
+    if outage is not None and outage.due is not None and outage.due <= step.at:
+        step.emit(ev.ProbeDue)
+
+
 # -- what the pool reports
 
 

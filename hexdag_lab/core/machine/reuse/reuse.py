@@ -17,6 +17,7 @@ from ...runs.run import NodeRecord, NodeState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..queues.table import is_source
 from ..state import RunState
 from ..step import Step
 from .cache_inputs import recipe_of
@@ -25,7 +26,7 @@ from .cache_inputs import recipe_of
 def to_look_up(state: RunState, name: str) -> tuple[str, str]:
     """The key by which a node's result is looked up before it is submitted; or "", and why there is none."""
     spec, known = state.dag.entries[name].spec, state.nodes[name].reuse
-    if not spec.cache:
+    if not spec.cache or is_source(state, name):
         return "", ""
     if never := never_reused(spec):
         return "", f"never reused: {never}"

@@ -36,6 +36,13 @@ def _count(state: RunState, nodes: Iterable[str], count: CountName) -> RunState:
     return state._replace(steps=steps)
 
 
+def count_poll(state: RunState, node: str) -> RunState:
+    """A poll replays only the actions of a failed one, which may have taken messages that no case has yet."""
+    if state.nodes[node].state is NodeState.SUCCEEDED:
+        state = _count(state, [node], "action_reruns")
+    return _count(state, [node], "reruns")
+
+
 def _count_failure(state: RunState, node: str) -> RunState:
     if node not in state.steps.nodes and node not in state.ledger.accounts:
         return state

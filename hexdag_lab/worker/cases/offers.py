@@ -11,8 +11,12 @@ from ...core.base.wording import size
 from ...core.runs.cases import NewCase
 from ...core.runs.value import Kept
 from ..maps.identity import UNSTABLE, ContentIds
+from ..results import stored, values
+from .keys import keyed_cases
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
+MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
+MAX_ROW = 60_000  #: bytes that every store takes
 CASE_OVERHEAD = 400  #: bytes of a case in a row, without its key and its value
 
 
@@ -45,3 +49,18 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
         used += needed
     if batch:
         yield tuple(batch)
+
+
+def polled_cases(result: Any, put: stored.WriteBlob | None) -> tuple[tuple[NewCase, ...], ...]:
+    """Return the cases in the result of a source node, in batches. Raises `SchemaError`."""
+    if not isinstance(result, Mapping):
+        problem = f"the source of a queue must return a dict by key, not {type(result).__name__}"
+        raise SchemaError(f'{problem}; return {{ticket["id"]: ticket for ticket in tickets}}, or {{}} for no case')
+
+    def keep(value: Any) -> Kept:
+        if put is None:
+            return values.encode(value)
+        kept = stored.keep(value, put)
+        return kept if len(kept.inline or b"") <= MAX_INLINE else stored.as_blob(kept, put)
+
+    return tuple(batches(new_cases(keyed_cases(result), keep), MAX_ROW))

@@ -1,0 +1,80 @@
+"""How a queue's `Polls` follow its source node: a part of `evolve`."""
+
+from __future__ import annotations
+
+from ...runs.run import SETTLED, Failure, NodeState, backoff
+from .. import events as ev
+from ..execution.readiness import recounted, with_downs
+from ..proposals.evolve_versions import untried
+from ..state import RunState
+from ..steps.evolve_restarts import count_poll
+from .state import Polls
+from .table import queue_of
+
+FIRST_RETRY, MAX_RETRY = 2.0, 300.0  #: seconds after a failed poll
+
+
+def _with_polls(state: RunState, polls: Polls) -> RunState:
+    return state._replace(queue=queue_of(state)._replace(polls=polls))
+
+
+def poll_requested(state: RunState, e: ev.PollRequested) -> RunState:
+    return _with_polls(state, queue_of(state).polls._replace(is_requested=True))
+
+
+def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
+    """Open the source again, with any failed node that blocks it, such as a login."""
+    names = [*_failed_above(state, e.node), e.node]
+    for name in names:
+        state = count_poll(state, name)
+        rec = untried(state.nodes[name])._replace(state=NodeState.WAITING, why="", result=None, failure=None)
+        rec = rec._replace(saved=None, waits_for="", decision=None, items=rec.items.forgotten())
+        state = state._replace(nodes=state.nodes.set(name, rec), left=state.left + 1)
+    state = recounted(state, with_downs(state.dag, names))
+    return _with_polls(state, queue_of(state).polls._replace(is_under_way=True, is_requested=False))
+
+
+def _failed_above(state: RunState, source: str) -> list[str]:
+    unmet = (name for name in state.dag.above(source) if not state.nodes[name].passed)
+    return sorted(name for name in unmet if state.nodes[name].state is NodeState.FAILED)
+
+
+def follow_source(state: RunState, now: float) -> RunState:
+    """Each run of the source counts as a poll, also one that a change or a `rerun` has caused."""
+    queue = queue_of(state)
+    polls = queue.polls
+    rec = state.nodes.get(queue.terms.source)
+    if rec is None:
+        polls = Polls()
+    elif rec.state not in SETTLED:
+        polls = polls._replace(is_under_way=True, due=None)
+    else:
+        if polls.is_under_way:
+            polls = _after_poll(polls, _failure_of(state, queue.terms.source), now)
+        polls = polls._replace(due=_next_due(polls, queue.terms.every))
+    return state if polls == queue.polls else _with_polls(state, polls)
+
+
+def _failure_of(state: RunState, source: str) -> Failure | None:
+    rec = state.nodes[source]
+    if rec.state is NodeState.BLOCKED:
+        causes = (state.nodes[name].failure for name in _failed_above(state, source))
+        return next(causes, Failure("Blocked", rec.why))
+    return rec.failure if rec.state is NodeState.FAILED else None
+
+
+def _after_poll(polls: Polls, failure: Failure | None, now: float) -> Polls:
+    polls = polls._replace(is_under_way=False, ended=polls.ended + 1, ended_at=now, failure=failure)
+    if failure is None:
+        return polls._replace(read_at=now, failures=0)
+    return polls._replace(failures=polls.failures + 1)
+
+
+def _next_due(polls: Polls, every: float | None) -> float | None:
+    """Count from the end of the last poll, so that a slow source or a jump of the clock leaves no backlog."""
+    if polls.is_requested:
+        return polls.ended_at
+    if polls.failure is not None:
+        delay = min(backoff(FIRST_RETRY, polls.failures), every or MAX_RETRY, MAX_RETRY)
+        return polls.ended_at + max(delay, min(polls.failure.retry_after or 0.0, MAX_RETRY))
+    return None if every is None else polls.ended_at + every

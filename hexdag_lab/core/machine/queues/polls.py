@@ -1,0 +1,50 @@
+"""Decides when the source node of a queue runs again, and takes the cases that it returns."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...base.errors import Refused
+from ...runs.cases import NewCase
+from ...runs.run import RunStatus
+from .. import events as ev
+from .. import messages as ms
+from ..step import Step
+from .commands import add_cases, refusal_for
+from .table import is_source, queue_of
+
+
+def request(step: Step, m: ms.Poll) -> None:
+    if (refused := refusal_for(step.state, m.by)) is not None:
+        return step.reply(refused)
+    queue = queue_of(step.state)
+    source = queue.terms.source
+    if source not in step.state.dag:
+        text = f"queue {step.state.run} has nothing to poll, because {source!r} is an input"
+        return step.reply(Refused(text, rule="queue", fix="give it cases with add"))
+    if not queue.polls.is_under_way:
+        step.emit(ev.PollStarted, node=source, version=step.state.version)
+    elif step.state.nodes[source].submitted and not queue.polls.is_requested:  # it may have read the source already
+        step.emit(ev.PollRequested, by=m.by)
+    return step.reply(True)
+
+
+def start_if_due(step: Step) -> None:
+    queue = queue_of(step.state)
+    due = queue.polls.due
+    if due is not None and due <= step.at and step.state.status is RunStatus.RUNNING:
+        step.emit(ev.PollStarted, node=queue.terms.source, version=step.state.version)
+
+
+def take_cases(step: Step, m: ms.Succeeded) -> None:
+    """They share a commit with the source's result, so a poll never ends without its cases."""
+    if is_source(step.state, m.node) and step.current(m) is not None:
+        for batch in m.cases:
+            add_cases(step, [_signed(step, case) for case in batch], by=m.node)
+
+
+def _signed(step: Step, case: NewCase) -> NewCase:
+    known = queue_of(step.state).case(case.key)
+    if known is not None and known.digest == case.digest:  # most of a poll, and never journaled
+        return case
+    return replace(case, value=step.sign(case.value))

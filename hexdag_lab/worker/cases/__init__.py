@@ -1,0 +1,1 @@
+"""Turns what is added or polled into the cases of a queue."""
