@@ -18,6 +18,7 @@ from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
+from ..lab.queues.cell import CellsBehind
 from ..lab.run import export_code, run_holding, run_of_trial
 from ..lab.trial import TrialHandle
 from ..plain_files.cell_search import Search
@@ -80,6 +81,10 @@ def render(value: object, screen: Screen) -> Any:
             from .notebook.study_outputs import display_report
 
             return display_report(checked)
+        case "cell", CellsBehind() as behind:
+            from .notebook.version_offers import display_queue_offer
+
+            return display_queue_offer(behind)
         case "cells", Lab():
             from .notebook.reload_offers import watch_cells
 

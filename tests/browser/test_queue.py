@@ -8,7 +8,9 @@ from playwright.sync_api import expect
 from tests.views.test_queue_screens import desk as desk
 from tests.views.test_queue_screens import lab as lab
 
-from .conftest import Serving
+from .conftest import Serving, approve_button, run_cell
+from .test_jupyter import jupyterlab as jupyterlab
+from .test_jupyter import open_notebook as open_notebook
 
 pytestmark = pytest.mark.timeout(240)
 
@@ -26,3 +28,27 @@ def test_a_case_is_found_read_and_decided_in_its_row(lab, desk, pages):
         expect(case).to_contain_text("We have paid 900")
         expect(page.locator(".item-grid tbody tr")).to_contain_text("●●● done")
         assert pages.errors == []
+
+
+@pytest.mark.slow
+def test_a_change_is_approved_in_a_cell_and_taken_into_the_notebook(open_notebook):
+    code = "def solve(ticket):\n    return 'coached'"
+    page = open_notebook(
+        "import hexdag_lab as hx\nlab = hx.Lab(pool='inline', store='memory://')",
+        "@hx.node(each='tickets')\ndef solve(ticket):\n    return 'mine'",
+        "desk = lab.queue('desk', hx.Dag.of(solve))",
+        f"desk.add(dict(T1='a mug'))\ndesk.rewrite('solve', {code!r})\ndesk",
+    )
+    for number in range(4):
+        run_cell(page, number)
+    expect(page.locator(".item-grid")).to_contain_text("a mug", timeout=90_000)
+    approve_button(page).click()
+    page.get_by_text("queue · v2").wait_for()
+    run_cell(page, 2)
+    page.get_by_role("button", name="Take this version").click()
+    cells = page.locator(".jp-Cell")
+    expect(cells.nth(1)).to_contain_text("coached")
+    for number in (1, 2):
+        cells.nth(number).locator(".cm-content").click()
+        page.keyboard.press("Shift+Enter")
+    expect(cells.nth(2).locator(".jp-OutputArea")).to_have_text("Queue desk runs v2.")

@@ -6,6 +6,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.item_table import PAGE
+from hexdag_lab.views.render import terminal
+from hexdag_lab.views.render.svg import run_svg
 from hexdag_lab.views.session.case_pages import CasePages
 from tests.runtime.kit import until
 
@@ -121,3 +123,8 @@ def test_a_lab_without_previews_shows_no_value_even_before_a_case_begins():
         shown = str(CasePages().parts(desk.view, "", {"node": "", "opened": 0}))
         assert "damage" not in shown
         assert "diagnosis" not in shown
+
+
+def test_a_terminal_and_a_saved_picture_count_cases(desk):
+    assert "3 cases: 1 asking" in terminal.header(desk.state).plain
+    assert "1 asking, 1 done, 1 failed" in run_svg(desk.state)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -43,14 +43,18 @@ def cell_edits(state: RunState, nodes: Collection[str], project: Project, earlie
 
 def executed_project(follower: FollowingRun) -> Project:
     """Return the cells that a notebook has run, in the order in which each has run last."""
-    last_run = {text: count for count, text in enumerate(follower.executed)}
-    cells = tuple(_cell(last_run[text], text) for text in sorted(last_run, key=last_run.__getitem__))
+    cells = executed_cells(follower.executed)
     saved: tuple[SourceCell, ...] = ()
     with suppress(Refused, OSError):
         saved = read_document(Path(follower.notebook)).cells
-    executed = {text.rstrip() for text in last_run}
+    executed = {cell.text.rstrip() for cell in cells}
     others = follower.without_idea_cells(cell.text for cell in saved if cell.text.rstrip() not in executed)
     return Project(cells, executed=True, unexecuted="\n".join(others), saved=saved)
+
+
+def executed_cells(texts: Iterable[str]) -> tuple[SourceCell, ...]:
+    last_run = {text: count for count, text in enumerate(texts)}
+    return tuple(_cell(last_run[text], text) for text in sorted(last_run, key=last_run.__getitem__))
 
 
 @lru_cache(maxsize=2000)

@@ -7,9 +7,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from ...core.base import screens
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError
 from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.dag import Dag
 from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, merge_cell
 from ...core.machine.state import RunState
@@ -21,10 +23,12 @@ from ...runtime.journal import store_schema
 from ..connection.connection import Connection
 from ..connection.owner_names import namespaces_of
 from ..connection.pinning import pin_changes
+from ..kernel import in_cell
 from ..notebook.graph_update import content
 from ..notebook.live_graph import edit_status
 from ..notebook.live_inputs import value_digest
 from ..proposal import ProposalHandle, submit
+from ..source_change import stored_functions
 
 
 class CellStatus(NamedTuple):
@@ -43,6 +47,14 @@ class CellStatus(NamedTuple):
     conflicts: tuple[str, ...] = ()
     behind: tuple[str, ...] = ()
     differs: bool = False
+
+
+class CellsBehind(NamedTuple):
+    """The nodes for which a notebook is offered *Take this version*."""
+
+    state: RunState
+    nodes: tuple[str, ...]
+    earlier: FunctionText
 
 
 class _LastCall(NamedTuple):
@@ -82,7 +94,10 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     if id_:
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
     text = "\n".join([describe_version(state), *lines])
-    return CellStatus(text, id_, _nodes(merge.conflicts), _nodes([*merge.behind, *merge.reverted]), bool(lines))
+    conflicts, behind = _nodes(merge.conflicts), _nodes([*merge.behind, *merge.reverted])
+    if (conflicts or behind) and in_cell():
+        screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
+    return CellStatus(text, id_, conflicts, behind, bool(lines))
 
 
 def describe_version(state: RunState) -> str:
@@ -136,10 +151,11 @@ def _update_proposal(connection: Connection, name: str, change: Changeset, own: 
 
 def _describe(name: str, merge: CellMerge) -> Iterator[str]:
     queue = f"lab.queue({name!r})"
-    take = f"Take this version, as with {queue}.pull(FILE)"
+    take = f"{queue}.pull(FILE) writes that version into a file"
     if merge.conflicts:
         yield f"Nothing is proposed, because both you and the queue have changed {listed(merge.conflicts)}."
-        yield f"{take}, run this again, and then repeat your edit. {queue}.reload(NODE) proposes yours instead."
+        yield f"Undo your edit, take the queue's version, run this again, and then repeat your edit. {take}."
+        yield f"{queue}.reload(NODE) proposes yours instead."
     if merge.behind:
         yield f"It has an approved change of {listed(merge.behind)}, which your code lacks. {take}."
     for id_ in dict.fromkeys(merge.rejected.values()):

@@ -15,6 +15,7 @@ from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
 from ...runtime.publish.node_output import Line
 from .calls import short_count, short_money, totals_by_node
 from .items import progress_line
+from .queue_panel import stage_counts, with_stage_states
 
 #: states by shape: readable without colour
 MARKS: dict[NodeState, str] = {
@@ -72,7 +73,7 @@ def seconds_left(state: RunState, lines: Iterable[Line] = ()) -> float | None:
     """The estimated time until the run ends; None without measurements.
 
     A running node that reports its progress in `lines` counts by that."""
-    if state.resting or all(rec.state in SETTLED for rec in state.nodes.values()):
+    if state.resting or state.queue is not None or all(rec.state in SETTLED for rec in state.nodes.values()):
         return None
     running = {name: rec.began for name, rec in state.nodes.items() if rec.state is NodeState.RUNNING}
     told = {
@@ -87,17 +88,16 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
     """The nodes by wave, each wave sorted."""
     head = state.version
     before = state.versions[-2].dag if head > 1 else None
-    calls = totals_by_node(state)
+    calls, cases = totals_by_node(state), stage_counts(state)
     found = []
     for names in state.dag.waves:
         rows = []
         for name in names:
-            rec = state.nodes[name]
+            rec = with_stage_states(state).nodes[name]
             note = " · ".join(part for part in (why(state, name) or _took(rec), *_remarks(state, name)) if part)
             is_new = before is not None and name not in before
-            rows.append(
-                NodeRow(name, rec.state, MARKS[rec.state], note, is_new, progress_with_calls(rec, calls.get(name)))
-            )
+            progress = ", ".join(cases.get(name, ())) or progress_with_calls(rec, calls.get(name))
+            rows.append(NodeRow(name, rec.state, MARKS[rec.state], note, is_new, progress))
         found.append(tuple(rows))
     return tuple(found)
 

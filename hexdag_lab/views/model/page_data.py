@@ -51,6 +51,7 @@ class RunFacts(TypedDict):
     seconds: float
     waits: list[RunWaits]
     done: int
+    cases: str  # the counts of a queue; empty for any other run
     cost: str
     inputs: str
 

@@ -24,9 +24,14 @@ def queue_head(state: RunState) -> QueueHead:
         keys = counted(queue.changed, "flagged key")
         warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
     return {
-        "counts": f"{counted(queue.total, 'case')}: {describe_counts(state)}" if queue.total else "no cases yet",
+        "counts": cases_line(state),
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
+
+
+def cases_line(state: RunState) -> str:
+    total = queue_of(state).total
+    return f"{counted(total, 'case')}: {describe_counts(state)}" if total else "no cases yet"
 
 
 def stage_counts(state: RunState) -> dict[str, list[str]]:

@@ -18,6 +18,7 @@ from ...runtime.publish.run_view import RunView, shown_inputs
 from . import wording
 from .calls import paid_money
 from .page_data import RunFacts, RunObjective, RunWaits
+from .queue_panel import cases_line
 from .run_panel import count_done, short
 
 MAX_INPUTS = 3
@@ -34,6 +35,7 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
         "seconds": view.state.used(now).seconds or 0.0,
         "waits": waits,
         "done": count_done(Counter(rec.state for rec in view.state.nodes.values())),
+        "cases": "" if view.state.queue is None else cases_line(view.state),
         "cost": paid_money(view.state),
         "inputs": first_few(inputs, MAX_INPUTS),
     }

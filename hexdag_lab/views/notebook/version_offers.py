@@ -18,8 +18,10 @@ from ...core.machine.history import divergence_of, revisions_of
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import ProposalState
 from ...lab import ProposalHandle
+from ...lab.kernel import current_shell
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.notebook.taken_cells import new_imports
+from ...lab.queues.cell import CellsBehind
 from ..model.shown_diff import review
 from ..render.module import STATIC
 from ..render.pictures import listing
@@ -89,6 +91,23 @@ def _bundle(nodes: list[str], edits: CellEdits) -> Bundle:
     return Bundle(_offer_of(head, edits.cells))
 
 
+def display_queue_offer(behind: CellsBehind) -> None:
+    """Offer a queue's version below its cell, if it can be merged into the cells that the kernel has run."""
+    from IPython.display import publish_display_data
+
+    from ...lab.pull.cell_edits import cell_edits, executed_cells  # libcst is slow to load
+    from ...lab.pull.project import Project
+
+    shell = current_shell()
+    if shell is None or shell.history_manager is None:
+        return
+    project = Project(executed_cells(shell.history_manager.input_hist_raw), executed=True)
+    edits = cell_edits(behind.state, behind.nodes, project, behind.earlier)
+    if edits.cells:
+        head = " ".join([f"The queue has an approved version of {listed(behind.nodes)}.", *edits.notes])
+        publish_display_data(_offer_of(head, edits.cells, advice="Run the changed cells, and then this one."))
+
+
 def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
     """Return the new text of the cells that a proposal changes; as plain text, after its evidence and its diff.
 
@@ -123,14 +142,19 @@ def _diff_of(old: str, new: str) -> list[str]:
     return hunks[1:]
 
 
-def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
+def _next_step(edits: Sequence[tuple[str, str]]) -> str:
+    to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
+    advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"
+    advice += "; the imports need no run, and the results stay." if 0 < to_run < len(edits) else "; the results stay."
+    return advice
+
+
+def _offer_of(head: str, edits: Sequence[tuple[str, str]], *, advice: str = "") -> dict[str, str]:
     texts = _texts_of(edits)
     diffs = "<hr>".join(listing(_diff_of(old, new), ()) for old, new in edits)
     whole = "<hr>".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
     shown = f"{diffs}<details><summary>The whole text, to copy</summary>{whole}</details>"
-    to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
-    advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"
-    advice += "; the imports need no run, and the results stay." if 0 < to_run < len(edits) else "; the results stay."
+    advice = advice or _next_step(edits)
     script = (STATIC / "take_version.js").read_text("utf-8")
     html = (
         f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits))}" data-next="{advice}">'

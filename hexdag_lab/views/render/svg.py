@@ -14,6 +14,7 @@ from ...core.runs.run import NodeRecord, NodeState
 from ..model.calls import totals_by_node
 from ..model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
 from ..model.models import MARKS, progress_with_calls
+from ..model.queue_panel import stage_counts, with_stage_states
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js
 COLOURS: dict[NodeState, str] = {
@@ -37,12 +38,13 @@ COLUMN, ROW, WIDTH, HEIGHT, MARGIN = 190, 40, 150, 28, 20
 
 def run_svg(state: RunState) -> str:
     """Draw a run as SVG: its nodes with their states, marks of the last change, and open proposals."""
-    drawn = Drawn(state)
+    drawn = Drawn(with_stage_states(state))
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
-    calls = totals_by_node(state)
-    with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)})
+    calls, cases = totals_by_node(state), stage_counts(state)
+    with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)} - cases.keys())
     bars = [_progress(state.nodes[name], calls.get(name), drawn.places[name]) for name in with_progress]
+    bars += [_caption(", ".join(words), drawn.places[name], "currentColor") for name, words in cases.items()]
     if state.dry_run:
         bars.append(f'<text x="2" y="{MARGIN - 7}" fill="#a56cc8" font-size="11" font-weight="bold">Dry run</text>')
     return _svg(drawn.places, nodes, edges, f"run {state.run}: {status_text(state)}, v{state.version}", bars)
@@ -73,9 +75,12 @@ def _progress(rec: NodeRecord, calls: CallTotals | None, place: tuple[int, int])
     line = progress_with_calls(rec, calls)
     if not line:
         return ""
+    return _caption(line, place, COLOURS[NodeState.FAILED] if rec.items.failed else "currentColor")
+
+
+def _caption(line: str, place: tuple[int, int], colour: str) -> str:
     x = MARGIN + place[0] * COLUMN
     y = MARGIN + place[1] * ROW + HEIGHT + 9
-    colour = COLOURS[NodeState.FAILED] if rec.items.failed else "currentColor"
     return f'<text x="{x + 8}" y="{y}" fill="{colour}" font-size="9">{escape(line)}</text>'
 
 

@@ -38,6 +38,7 @@ from ...runtime.publish.receipts import VersionScore
 from ..model import card_model, models, outcomes, wording
 from ..model.calls import money_line
 from ..model.questions import question_card
+from ..model.queue_panel import cases_line
 from ..model.review_data import CheckData
 from ..model.shown_diff import review
 from ..model.tool_calls import grouped, heading_of
@@ -188,6 +189,8 @@ def header(state: RunState) -> Text:
     parts = [f"v{h.version}", f"wave {at} of {waves}", f"{h.done}/{h.nodes} nodes"]
     if state.ledger.totals.calls:  # 80 columns have no room for the wave too, which the graph shows
         parts = [parts[0], parts[2], money_line(state)]
+    if state.queue is not None:
+        parts = list(filter(None, [parts[0], cases_line(state), money_line(state)]))
     parts += thinking_agents(state)[:1] if state.discussion.open else []
     parts += [f"{h.running} running"] if h.running else []
     parts += [f"{h.open} to decide"] if h.open else []

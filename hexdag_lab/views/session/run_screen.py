@@ -187,8 +187,6 @@ class RunScreen:
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""
-        if moment.state.queue is not None:  # it has no end
-            return None
         now = time.monotonic()
         if not moment.live or moment.state.resting or now >= self._estimate_due:
             self._estimate = models.seconds_left(moment.state, moment.lines)
@@ -265,6 +263,8 @@ class RunScreen:
 
     def _pane(self, moment: Moment, view: RunView, found: dict[str, dict[str, float]]) -> dict[str, Any]:
         """The pane below the graph."""
+        if moment.state.queue is not None and self.pane == "Timeline":  # stages have no attempts to draw
+            self.pane = "Log"
         state, pane, search = moment.state, {"name": self.pane}, run_panel.text_of(self.search)
         if self.pane == "Log":
             return pane | {"lines": run_panel.log(moment.lines, search)}

@@ -67,7 +67,7 @@ function cellsOfFile({ file, latest, scored, waits }, go) {
  * @param {Go} go
  */
 function cellsOf(run, go) {
-  const { objective, seconds, done, cost = "", inputs = "", waits = [] } = run.facts ?? {};
+  const { objective, seconds, done, cases = "", cost = "", inputs = "", waits = [] } = run.facts ?? {};
   const open = (/** @type {string} */ page) => go({ page, run: run.id });
   return [
     html`<button type="button" class="link" onClick=${() => open("Run")}>${run.id}</button>`,
@@ -76,7 +76,7 @@ function cellsOf(run, go) {
     objective ? html`<span><b>${objective.value || "–"}</b> <span class="dim">${objective.name}</span></span>` : "",
     waits.length > 0 ? html`<${Waiting} of=${waits} open=${open} />` : "",
     `v${run.version}`,
-    done === undefined ? "" : `${done.toLocaleString("en")} of ${run.nodes.toLocaleString("en")}`,
+    cases || done === undefined ? cases : `${done.toLocaleString("en")} of ${run.nodes.toLocaleString("en")}`,
     cost,
     seconds === undefined ? "" : seconds < 0.05 ? "< 0.1 s" : duration(seconds),
     run.by,

@@ -183,7 +183,7 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
           ${waiting === 0 && !isDiscussed && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
           ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}`} />
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
-    ${pane && html`<section class="pane"><${Tabs} names=${me.panes.map((name) => [name])} open=${pane.name} pick=${(name) => go({ pane: name })} label="Below the graph">
+    ${pane && html`<section class="pane"><${Tabs} names=${me.panes.filter((name) => !run.queue || name !== "Timeline").map((name) => [name])} open=${pane.name} pick=${(name) => go({ pane: name })} label="Below the graph">
         <${Moments} run=${run} go=${go} /><//>
       <div class="content"><${Pane} pane=${pane} run=${run} node=${node?.node} go=${go} acts=${may ? acts : undefined} /></div></section>`}<//>`;
 }
@@ -251,7 +251,7 @@ const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open"
 function pressed(event, root, bench) {
   const at = root.activeElement;
   if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
-  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .call-editor, .call-editor *")) return;
+  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .call-editor, .call-editor *")) return;
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")], card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;
