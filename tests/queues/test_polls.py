@@ -14,7 +14,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import apply
 from hexdag_lab.core.machine.execution import attempts
 from hexdag_lab.runtime.agents.notices import notices
-from tests.queues.walking import ME, PATIENCE, lines, open_desk, solve, states, wait_for_line, write
+from tests.queues.walking import ME, PATIENCE, lines, open_desk, reply, solve, states, wait_for_line, write
 
 
 @pytest.fixture
@@ -156,3 +156,39 @@ def test_a_clock_that_jumps_causes_one_poll(lab, book):
 def test_an_input_cannot_be_polled(lab, book):
     with pytest.raises(hx.Refused, match="is an input"):
         open_desk(lab, book).poll()
+
+
+def test_a_change_and_its_revert_cross_polls(lab, book):
+    desk = open_desk(lab, book, tickets, solve, reply, every=0.01)
+    change = desk.set_params("reply", {"greeting": "dear"})
+    ended = desk.state.queue.polls.ended
+    desk.feed.wait(lambda state: state.queue.polls.ended > ended + 2, PATIENCE)
+    change.vote(ME, "approve")
+    assert change.wait(PATIENCE) == "APPLIED"
+    write(book, "open a 1")
+    wait_until_done(desk, 1)
+    assert desk.revert(1).wait(PATIENCE) == "APPLIED"
+    write(book, "open b 2")
+    wait_until_done(desk, 2)
+    assert lines(book, "mail") == ["mail a dear, paid 1", "mail b hi, paid 2"]
+
+
+@pytest.mark.dask
+@pytest.mark.slow
+def test_an_asking_case_does_not_keep_a_worker_whose_poll_hangs(book):
+    @hx.node(timeout=1)
+    def tickets(book):
+        if lines(book, "hang") and not lines(book, "up"):
+            write(book, "up")
+            time.sleep(1000)
+        return read_tickets(book)
+
+    write(book, "open a 500")
+    with hx.Lab(workers=1, store="memory://", owner=ME) as lab:
+        desk = open_desk(lab, book, tickets, solve)
+        (request,) = desk.wait_for_inbox(PATIENCE)
+        write(book, "hang\nopen b 5")
+        desk.poll()
+        wait_until_done(desk, 1)
+        request.vote(ME, "approve")
+        assert desk.wait(PATIENCE)["solve"] == {"a": "paid 500", "b": "paid 5"}
