@@ -111,6 +111,22 @@ def test_a_repeat_in_other_words_is_a_repeat(lab, shop, reason, asks):
     assert len(start(lab, work, url=shop.url).wait_for_inbox(PATIENCE)) == asks
 
 
+def test_the_question_shows_the_call_that_was_sent(lab, shop):
+    @hx.tool(approve=True, edited=lambda result, arguments: result)
+    def refund(url, amount, reason):
+        post(url)
+
+    @hx.node
+    def work(url):
+        reasons = iter(["the mug was broken", "it came in pieces"])
+        in_a_loop(lambda: refund(url, 900, next(reasons)))
+
+    shop.statuses.append(504)
+    start(lab, work, url=shop.url)
+    request(lab).vote(ME, "approve", arguments={"amount": 450})
+    assert "amount=450, reason='the mug was broken') done?" in request(lab).text
+
+
 @pytest.mark.parametrize("status", [500, 503])
 def test_an_idempotent_action_keeps_its_key_in_a_loop(lab, shop, book, status):
     @hx.tool(idempotent=True)

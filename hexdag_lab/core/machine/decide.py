@@ -213,7 +213,7 @@ def _resume(step: Step, m: ms.Resume) -> None:
 
 
 def _stop_node(step: Step, m: ms.StopNode) -> None:
-    refused = proposals.may_steer(step.state, m.by)
+    refused: Refused | None = proposals.may_steer(step.state, m.by)
     if refused is None and is_stage(step.state, m.node):
         text = f"{m.node} is a stage of a queue, and cannot be stopped by itself"
         refused = Refused(text, rule="queue", fix="pause the queue, or cancel some of its cases")

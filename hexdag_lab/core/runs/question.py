@@ -30,6 +30,7 @@ class Ask:
     item     in a map, the position or key of the item that asks;  needs_person  no agent may answer
     takes_result  an answer may also be {"it was done": the result of the action}
     step     the id of the tool call that it is about; `text` leaves out its arguments, which only people may read
+    sent     the id of the try whose outcome is unknown. A model may repeat it in other words
     doubt    why that call is in doubt;  cause  identifies that. A node's questions with one cause share a card
     covers_all  whether the answer holds for all calls of its node with that cause, also for those still to come
     """
@@ -46,6 +47,7 @@ class Ask:
     needs_person: bool = False
     takes_result: bool = False
     step: str = ""
+    sent: str = ""
     doubt: str = ""
     cause: str = ""
     covers_all: bool = False

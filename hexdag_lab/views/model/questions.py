@@ -83,7 +83,9 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
     found = []
     for question in state.open_questions():
         card = question_card(state, question, viewer)
-        doubt = _doubt_data(question, waiting.get(question.id, []), may_read=card.may_answer)
+        sent = state.steps.entries.get(question.ask.sent)
+        steps = waiting.get(question.id, []) if sent is None else [sent]
+        doubt = _doubt_data(question, steps, may_read=card.may_answer)
         key = f"{question.id} {question.number}"
         if question.ask.cause and doubt["calls"]:
             key = f"{state.run} {question.node} {question.ask.cause} {card.options}"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from itertools import count
 
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
+from ...base.safe_text import safe_line
 from ...runs.question import Ask, Question, misfit, same_question
 from ...runs.run import NodeState
 from ...runs.steps import MAX_ARGUMENTS, StepPlace, call_text
@@ -92,8 +93,14 @@ def text_for(state: RunState, question: Question, viewer: str) -> str:
     entry = state.steps.entries.get(question.ask.step)
     if entry is None or _barred(state, question, viewer) is not None:
         return question.ask.text
-    whole = call_text(entry.intent.name, entry.arguments, MAX_ARGUMENTS)
-    return question.ask.text.replace(call_text(entry.intent.name, ""), whole, 1)
+    name, sent = entry.intent.name, state.steps.entries.get(question.ask.sent, entry)
+    whole = call_text(name, sent.arguments, MAX_ARGUMENTS)
+    if sent.intent.injected:
+        whole = f"{whole} with {safe_line(sent.intent.injected)}"
+    text = question.ask.text.replace(call_text(name, ""), whole, 1)
+    if sent.arguments == entry.arguments:
+        return text
+    return f"{text} The repeat would be {call_text(name, entry.arguments, MAX_ARGUMENTS)}."
 
 
 def may_answer(state: RunState, question: Question) -> tuple[str, ...]:

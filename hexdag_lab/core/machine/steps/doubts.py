@@ -57,7 +57,7 @@ def _why_no_result(recorded: StepEntry, intent: StepIntent) -> str:
     return "It has run, but its result cannot be read" if intent.is_unreadable else ""
 
 
-def ask_about(current: ScopePass, intent: StepIntent, doubt: Doubt) -> Ask:
+def ask_about(current: ScopePass, recorded: StepEntry, intent: StepIntent, doubt: Doubt) -> Ask:
     text = f"Was {call_text(intent.name, '')} done? {doubt.text}."
     if doubt.covers_all:
         text = f"{text} Your answer holds for all such calls of {current.node}."
@@ -68,6 +68,7 @@ def ask_about(current: ScopePass, intent: StepIntent, doubt: Doubt) -> Ask:
         needs_person=True,
         takes_result=True,
         step=intent.id,
+        sent=recorded.id if recorded.arguments and not doubt.may_be_another else "",
         doubt=doubt.text,
         cause=_cause_of(current, doubt),
         covers_all=doubt.covers_all,

@@ -208,7 +208,7 @@ class AnnouncedCall(AnnouncedStep):
             return held
         if not self.intent.arguments:  # without `text`, they are sent only when people have to read them
             return AGAIN
-        question = self.open_question(ask_about(self.current, self.intent, doubt))
+        question = self.open_question(ask_about(self.current, recorded, self.intent, doubt))
         return self.record("waiting", request=question, diverges=not self.current.has_repeated(recorded))
 
     def _take_as_done(self, recorded: StepEntry, question: Question) -> StepGrant:
