@@ -170,7 +170,7 @@ class _Screen:
     def _other_choices(self, asked: str) -> str:
         state = self._run.view.state
         proposal = state.proposals[asked]
-        earlier = proposal.call and proposal.call.earlier
+        earlier = None if proposal.call is None else proposal.call.earlier
         choices = []
         if earlier is not None:
             choices.append("it was [d]one")

@@ -476,7 +476,8 @@ class Lab:
 
     def _state_of_queue(self, name: str, dag: Dag | None) -> RunState:
         """Return the state of a queue, without continuing it. That of a new one is empty."""
-        if not isinstance(name, str) or not isinstance(dag, Dag | None):
+        has_name = isinstance(name, str)
+        if not has_name or not isinstance(dag, Dag | None):
             raise TypeError('queue takes a name and a Dag, as in lab.queue("desk", hx.Dag.of(…))')
         check_may_start_real_run()
         if checked_id(name, "the name of a queue") in {row.id for row in self.runs()}:

@@ -123,7 +123,8 @@ class Queue(Run):
         Raises:
             Refused: If one of `items` has not failed.
         """
-        if isinstance(node, list | tuple | set | int) or (node in self.cases and node not in self.dag):
+        is_keys = isinstance(node, list | tuple | set | int)
+        if is_keys or (node in self.cases and node not in self.dag):
             raise TypeError('name cases with a keyword, as in retry(items=["T1"])')
         keys = None if items is None else self._keys(items)
         if node is not None and keys is None:
@@ -155,7 +156,8 @@ class Queue(Run):
         Returns:
             The keys of the cases that were cancelled; without `items`, the proposal.
         """
-        if not isinstance(by, Agent | str | None) or (by in self.cases and by not in self.agents):
+        is_keys = not isinstance(by, Agent | str | None)
+        if is_keys or (by in self.cases and by not in self.agents):
             raise TypeError('name cases with a keyword, as in cancel(items=["T1"])')
         if items is None:
             return super().cancel(by, reason, in_reply_to=in_reply_to)

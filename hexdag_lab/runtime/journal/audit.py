@@ -181,8 +181,8 @@ def _corrections(state: RunState) -> Iterator[CorrectedArgument]:
         proposed = json.loads(proposal.call.arguments)
         is_private = _is_private_call(state, proposal)
         for name, value in correction.values.items():
-            values = (None, None) if is_private else (proposed.get(name), value)
-            yield CorrectedArgument(proposal.id, correction.by, name, *values, is_private)
+            before, after = (None, None) if is_private else (proposed.get(name), value)
+            yield CorrectedArgument(proposal.id, correction.by, name, before, after, is_private)
 
 
 def _change_of(state: RunState, proposal: Proposal) -> str:
