@@ -106,6 +106,10 @@ def test_after_a_pull_an_edit_is_proposed_again(lab, tmp_path):
     desk = cell()
     desk.rewrite("solve", TEXT)
     decide(desk)
+    original = file.read_text()
+    file.write_text(original.replace("{}", "{1: 2}"))
+    assert "Undo your edit" in cell().cell_status.text
+    file.write_text(original)
     desk.pull(file)
     assert not cell().cell_status.differs
     file.write_text(file.read_text().replace("coached", "mine"))

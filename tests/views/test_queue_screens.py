@@ -81,6 +81,7 @@ def test_a_cell_has_the_counts_and_a_row_for_each_case(screen):
 def test_the_card_of_a_call_shows_its_case(screen):
     (row,) = screen.parts["decisions"][0]["calls"]["rows"]
     assert "My sofa" in row["item_fields"][0]["text"]
+    assert screen.conversation(call=row["id"]).shown["title"] == "Case T2 in solve"
 
 
 def test_a_key_that_comes_again_with_another_value_is_counted_and_listed(desk, screen):

@@ -120,6 +120,7 @@ class QueueHead(TypedDict):
     """What the header of a run adds for a queue."""
 
     counts: str
+    polled_at: float | None
     warnings: list[str]
 
 

@@ -9,6 +9,7 @@ from ...core.base.wording import counted
 from ...core.machine.explain.stage_progress import case_counts, describe_counts, stage_state
 from ...core.machine.explain.why import why_no_case_begins
 from ...core.machine.queues.table import graph_of, queue_of
+from ...core.machine.queues.troubles import troubles
 from ...core.machine.state import RunState
 from . import wording
 from .item_data import QueueHead
@@ -19,12 +20,15 @@ FLAG_ADVICE = "If each message is a case of its own, put the message's id into t
 
 def queue_head(state: RunState) -> QueueHead:
     queue = queue_of(state)
-    warnings = [why_no_case_begins(state)] if queue.count("waiting") else []
+    warnings = troubles(state)
+    if queue.count("waiting"):
+        warnings.append(why_no_case_begins(state))
     if queue.changed:
         keys = counted(queue.changed, "flagged key")
         warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
     return {
         "counts": cases_line(state),
+        "polled_at": queue.polls.read_at,
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
 

@@ -17,6 +17,9 @@ CaseEvent = (
     | ev.StageEnded
     | ev.CaseEnded
     | ev.CaseRetried
+    | ev.PollStarted
+    | ev.PollRequested
+    | ev.ProbeDue
 )
 
 
@@ -36,6 +39,12 @@ def about_cases(event: CaseEvent) -> str:
             return _about_end(event)
         case ev.CaseRetried():
             return f"{event.by} retries case {event.key}"
+        case ev.PollStarted():
+            return f"the queue polls {event.node}"
+        case ev.PollRequested():
+            return f"{event.by} asks for another poll"
+        case ev.ProbeDue():
+            return "the queue may try one case, to see whether the outage is over"
     return ""
 
 

@@ -86,6 +86,8 @@ def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | N
     if queue.count("running", stage):
         pace = state.nodes[stage].items.pace
         return None if pace is None else str(pace)
+    if queue.outage is not None:
+        return f"waits for the end of an outage: {queue.outage.failure}"
     if obstacle := why_no_case_begins(state):
         return obstacle
     if queue.count("waiting", "" if stage == graph.stages[0] else stage):

@@ -18,7 +18,8 @@ export function Stages({ of, run, hasSteps, shownAbove }: Props) {
           <StateSign state={state} /> <b>{name}</b>
           {hasSteps && has_steps && <Conversation run={run} node={name} item={of.key} shownAbove={shownAbove} />}
           {warning && <p class="warn">{warning}</p>}
-          <Fields of={result.map((field) => ({ ...field, name: field.name || "result" }))} />
+          {has_steps && result.length > 0 && <h4>Result</h4>}
+          <Fields of={result} />
         </li>
       ))}
     </ol>

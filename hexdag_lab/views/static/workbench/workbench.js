@@ -32,11 +32,11 @@ import { Pane } from "../run/pane.tsx";
 import { Strip } from "../run/strip.tsx";
 import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
-import { duration } from "./format.js";
+import { duration, now } from "./format.js";
 import { asItStands } from "./interrupted.ts";
 import { suppressShortcuts } from "../review/shortcuts.ts";
 import { Subject } from "./subject.tsx";
-import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
+import { Chip, Empty, NoRuns, Tabs, Twice, useClock } from "./parts.js";
 
 const PAGES = ["Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
 const WITHOUT_RUN = { Compare: "This file has only one version. Each check of changed code makes another.", Agents: "No agent has worked on this file. To let them: hx.improve()" };
@@ -119,10 +119,12 @@ export function Graph({ bench, node, groups = true, unlabelled = false, outlined
 export function Header({ run, nav, me, bench }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
+  const polledAt = !run.past && run.queue?.polled_at;
+  useClock(Boolean(polledAt));
   const progress = run.queue ? [run.queue.counts] : [(run.nodes > 0 || !run.goal) && `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`];
   const facts = [
     ...(run.thinking ?? []).slice(0, 2), ...progress, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
-    run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost,
+    run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost, polledAt && `polled ${duration(Math.max(1, now() - polledAt))} ago`,
   ].filter(Boolean);
   const may = me.name && !run.past && !run.finished;
   return html`<header class="top">
