@@ -13,7 +13,7 @@ from fractions import Fraction
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, Unpack
 
 from ..agents import Agent, name_of
 from ..core.base import screens
@@ -228,7 +228,7 @@ class Run:
 
     @property
     def used(self) -> Budget:
-        """The time, money and nodes used so far."""
+        """The time, money and nodes used so far. Under a daily budget, the money is that of the current day."""
         return self.view.used
 
     @property
@@ -1078,6 +1078,8 @@ class Run:
         seconds: float | None = None,
         cost: Amount | None = None,
         nodes: int | None = None,
+        per: Literal["day"] | None = None,
+        item: Amount | None = None,
         by: Agent | str | None = None,
         reason: str = "",
         in_reply_to: ProposalHandle | str = "",
@@ -1086,8 +1088,10 @@ class Run:
 
         Args:
             seconds: The time to add.
-            cost: The money to add.
+            cost: The money to add. Under a daily budget, it is for today only.
             nodes: The number of nodes to add.
+            per: With "day", `cost` is added to every day of a daily budget, from today on.
+            item: What to add to the limit for one item or case.
             by: The proposer. Defaults to the lab's owner.
             reason: Why more is needed.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
@@ -1095,7 +1099,9 @@ class Run:
         Raises:
             Refused: For an amount that the run's budget does not limit.
         """
-        raises = Budget(seconds, None if cost is None else exact(cost, "cost"), nodes)
+        more = None if cost is None else exact(cost, "cost")
+        for_item = None if item is None else exact(item, "item")
+        raises = Budget(seconds, more, nodes, per=per, item=for_item)
         return self.proposed(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
 
     def migrate(

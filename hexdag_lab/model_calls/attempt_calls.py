@@ -503,6 +503,7 @@ class AttemptCalls:
         elif grant.recorded is not None:
             self._replay(ticket, grant.recorded)
         else:
+            ticket.scope.root.is_over_budget |= grant.kind == "fail" and not ticket.scope.refusal
             self._refuse(ticket, grant.why)
 
     def _refuse(self, ticket: AttemptTicket, why: str) -> None:

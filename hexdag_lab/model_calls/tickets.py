@@ -69,6 +69,7 @@ class Activity:
         is_in_action: Whether it is inside an action, which a stop lets finish.
         why_ended: Of a root: why it may take no further step.
         is_denied: Of a root: whether the provider has refused the key, the model or the account of its last call.
+        is_over_budget: Of a root: whether its `refusal` is by the limit for one item, so that it fails.
         questions: Those for which it has waited in place.
         was_paced: Of a root: whether a call has waited because of a rate limit.
         has_left_pace: Of a root: whether the caller of such a call has gone meanwhile.
@@ -82,7 +83,7 @@ class Activity:
         self.tickets: set[Ticket] = set()
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
-        self.is_denied = False
+        self.is_denied = self.is_over_budget = False
         self.began = time.monotonic()
         self.questions: list[StepTicket] = []
         self.was_paced = self.has_left_pace = self.skips_pace = False

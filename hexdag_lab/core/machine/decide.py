@@ -12,13 +12,14 @@ from typing import Any
 from ..base.errors import Refused
 from ..dag.catalog import HIGH
 from ..dag.changeset import Changeset
+from ..runs.budget import budget_of
 from ..runs.cases import WALKER
 from ..runs.run import SETTLED, RunStatus
 from ..votes.policies.people import PersonForRisk
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
-from .budget import budget_requests
+from .budget import budget_requests, days, item_limit
 from .discussion import turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
 from .model_calls import grants
@@ -66,6 +67,8 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         if isinstance(message, ms.COMMANDS):
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return step
+    if state.day is not None and not isinstance(message, ms.Attach):  # a new leader takes over first
+        days.renew_if_due(step)
     _route(step, message)
     if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
         shards.follow_pool(step, message)
@@ -138,6 +141,8 @@ def unasked(state: RunState) -> list[ef.AskVote]:
 def _start(step: Step, m: ms.StartRun) -> None:
     if step.state.started:
         return step.reply(Refused(f"run {m.run} already exists", rule="run-exists", fix="choose another run_id"))
+    if m.queue is None and (refused := item_limit.refusal_of_maps(budget_of(m.budget), m.dag.nodes.values())):
+        return step.reply(refused)
     risky = any(listed.risk == HIGH for listed in m.operations.values())
     policy = PersonForRisk(m.policy) if risky and not isinstance(m.policy, PersonForRisk) else m.policy
     step.emit(
@@ -196,7 +201,10 @@ def _attach(step: Step, m: ms.Attach) -> None:
 
 def _pause(step: Step, m: ms.Pause) -> None:
     refused = proposals.may_steer(step.state, m.by) or proposals.at_rest(step.state)
-    if refused is None and step.state.status is RunStatus.RUNNING:
+    state = step.state
+    # A pause for money lets a queue's cases go on, and may end at midnight. A person's pause does neither.
+    may_go_on = state.short is not None and (state.day is not None or state.queue is not None)
+    if refused is None and (state.status is RunStatus.RUNNING or may_go_on):
         run_control.pause(step, m.by)
     step.reply(refused or True)
 

@@ -183,6 +183,19 @@ class ToolPolicySet(Event):
 
 
 @record
+class BudgetRenewed(Event):
+    """A new day has begun for a daily budget.
+
+    Attributes:
+        budget: The limit from now on, without the increases for the day before.
+        in_dollars: Whether the cost in it is money, because no node declares a cost.
+    """
+
+    budget: Budget
+    in_dollars: bool = False
+
+
+@record
 class BudgetRaised(Event):
     """The run's budget was raised.
 
@@ -952,6 +965,7 @@ class TrialProgressed(Event):
 #: every kind of event; `isinstance` and `match` narrow it to one
 AnyEvent = (
     RunStarted | RunAttached | RunPaused | RunResumed | BudgetRaised | RunFinished | RunEnding | RunWoken | RunClosed
+    | BudgetRenewed
     | SeatTaken | SeatLeft | PoolOffered | WorkerChanged | ResultsSought | ResultsMissed | NodeReused | HooksSeen
     | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying

@@ -12,7 +12,7 @@ from typing import Any
 
 from ..base.frozen import FrozenDict
 from ..proposals.turn import Discussion
-from ..runs.budget import budget_of
+from ..runs.budget import begin_day, budget_of
 from ..runs.question import Question
 from ..runs.rank import ranked
 from ..runs.reuse import UNUSED
@@ -128,6 +128,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
         discussion=Discussion(e.goal), dry_run=e.dry_run,
         queue=None if e.queue is None else QueueState(e.queue, e.fence),
+        day=begin_day(budget_of(e.budget), e.at, state.paid),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)
@@ -187,7 +188,14 @@ def _resumed(state: RunState, e: ev.RunResumed | ev.RunWoken) -> RunState:
 
 
 def _budget_raised(state: RunState, e: ev.BudgetRaised) -> RunState:
-    return state._replace(budget=e.budget)
+    day = state.day
+    if day is not None and (increase := state.proposals[e.proposal].raises) is not None and increase.per:
+        day = day._replace(cost=day.cost + (increase.cost or 0))
+    return state._replace(budget=e.budget, day=day)
+
+
+def _budget_renewed(state: RunState, e: ev.BudgetRenewed) -> RunState:
+    return state._replace(budget=e.budget, day=begin_day(e.budget, e.at, state.paid))
 
 
 def _finished(state: RunState, e: ev.RunFinished) -> RunState:
@@ -480,6 +488,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.RunPaused: _paused,
     ev.RunResumed: _resumed,
     ev.BudgetRaised: _budget_raised,
+    ev.BudgetRenewed: _budget_renewed,
     ev.RunEnding: run_ending,
     ev.RunFinished: _finished,
     ev.RunWoken: _resumed,  # it may have been cancelled for lack of budget

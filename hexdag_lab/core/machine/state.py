@@ -17,7 +17,7 @@ from ..proposals.proposal import Proposal, ProposalState
 from ..proposals.turn import Discussion
 from ..runs.agent_calls import Usage
 from ..runs.attempt import Spending
-from ..runs.budget import Budget
+from ..runs.budget import Budget, BudgetDay
 from ..runs.dry_run import DryRun
 from ..runs.files import Files
 from ..runs.question import Question
@@ -134,6 +134,7 @@ class RunState(NamedTuple):
     regions      of a pool that has some: which of them answer
     counters     agent -> the counter of its last signature that was used
     budget       what it may use;  paid, begun, ran  what it has used: money, nodes, seconds up to `since`
+    day          the current day, if the budget is renewed daily
     since        unix seconds since which attempts are in the pool; None while there are none, or it is paused
     short        the part of the budget whose lack has paused it
     measured     unix seconds of the last event that told something new of how long nodes take, or how often they fail
@@ -172,6 +173,7 @@ class RunState(NamedTuple):
     seats: FrozenDict[Seat] = FrozenDict()
     schedule: str = "ready"
     budget: Budget | None = None
+    day: BudgetDay | None = None
     paid: Fraction = Fraction(0)
     begun: int = 0
     ran: float = 0.0
@@ -341,6 +343,8 @@ class RunState(NamedTuple):
             if self.queue.polls.due is not None and self.status is RunStatus.RUNNING:
                 times.append(self.queue.polls.due)
         times += [due for due in map(self.due_of, self.holds) if due is not None]
+        if self.day is not None:
+            times.append(self.day.ends_at)
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)
         for proposal in map(self.proposals.__getitem__, self.timed):
@@ -362,6 +366,13 @@ class RunState(NamedTuple):
         """What the run has been charged: its calls of models, and the `cost=` of its nodes."""
         return self.paid
 
+    @property
+    def paid_of_budget(self) -> Fraction:
+        """What counts against `budget.cost`: all that it was charged, or today's part under a daily budget."""
+        if self.day is None:
+            return self.paid
+        return max(Fraction(0), self.paid - self.day.paid_before)  # a call that seemed lost may give money back
+
     def spending(self, agent: str) -> Spending:
         """What an agent's calls of models have taken, and what the budget has left."""
         usage, most = self.calls.get(agent, Usage()), None if self.budget is None else self.budget.cost
@@ -373,7 +384,7 @@ class RunState(NamedTuple):
             tokens=sum(usage.tokens),
             cost=usage.cost + usage.rehearsed,
             last_answer=answers[-1] if answers else 0,
-            budget=None if most is None else most - self.paid,
+            budget=None if most is None else most - self.paid_of_budget,
             models=self.ledger.models,
             has_own_units=declares_cost(self.dag),
         )
@@ -381,7 +392,7 @@ class RunState(NamedTuple):
     def used(self, at: float) -> Budget:
         """The time, money and nodes that it has used."""
         seconds = self.ran + (max(0.0, at - self.since) if self.since is not None else 0.0)
-        return Budget(seconds, self.paid, self.begun)
+        return Budget(seconds, self.paid_of_budget, self.begun)
 
 
 class _OpenQuestions(NamedTuple):

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import field, fields
 from fractions import Fraction
 from math import isfinite
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ..base.codec import record
 from ..base.errors import SchemaError
 from ..base.wording import counted, dollars
+
+DAY = 86_400  #: seconds; unix time has no leap seconds
+OVER_BUDGET = "OverBudget"  #: the kind of failure of an item that would cost more than `Budget.item`
 
 
 @record
@@ -21,9 +24,13 @@ class Budget:
         cost: Dollars for calls of models. A node is charged its `cost=` instead if that is more, which may also be
             in units of your own.
         nodes: The number of different nodes that may start.
+        per: With "day", `cost` is renewed at midnight UTC.
+        item: What one item of a map may cost, or one case of a queue over all its stages. One that would cost more
+            fails, and the others go on.
 
     Raises:
-        SchemaError: If a limit is negative or not a finite number, or `nodes` is not a whole number.
+        SchemaError: If a limit is negative or not a finite number, `nodes` is not a whole number, or `per` is
+            not "day" or comes without `cost`.
 
     Example:
         >>> lab.start(dag, budget=hx.Budget(seconds=600, cost=5))
@@ -32,30 +39,47 @@ class Budget:
     seconds: float | None = None
     cost: Fraction | None = None
     nodes: int | None = None
+    per: Literal["day"] | None = field(default=None, kw_only=True)
+    item: Fraction | None = field(default=None, kw_only=True)
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
         def __init__(
-            self, seconds: float | None = ..., cost: float | Fraction | None = ..., nodes: int | None = ...
+            self,
+            seconds: float | None = ...,
+            cost: float | Fraction | None = ...,
+            nodes: int | None = ...,
+            *,
+            per: Literal["day"] | None = ...,
+            item: float | Fraction | None = ...,
         ) -> None: ...
 
     def __post_init__(self) -> None:
-        for field in fields(self):
-            value = getattr(self, field.name)
+        for name in ("seconds", "cost", "nodes", "item"):
+            value = getattr(self, name)
             if value is None:
                 continue
             number = isinstance(value, int | float | Fraction) and not isinstance(value, bool)
             if not number or not isfinite(value) or value < 0:
-                raise SchemaError(f"budget: {field.name} must be a number, 0 or more, not {value!r}")
-        if self.cost is not None:
-            object.__setattr__(self, "cost", Fraction(self.cost).limit_denominator(10**6))
+                raise SchemaError(f"budget: {name} must be a number, 0 or more, not {value!r}")
+            if name in ("cost", "item"):
+                object.__setattr__(self, name, Fraction(value).limit_denominator(10**6))
         if self.nodes is not None and not isinstance(self.nodes, int):
             raise SchemaError(f"budget: nodes must be a whole number, not {self.nodes!r}")
+        if self.per not in (None, "day"):
+            raise SchemaError(f'budget: per must be "day" or None, not {self.per!r}')
+        if self.per is not None and self.cost is None:
+            raise SchemaError('budget: per="day" renews cost, which is not set; write it as in cost=20, per="day"')
+
+    def __repr__(self) -> str:
+        shown = [each.name for each in fields(self) if not each.kw_only or getattr(self, each.name) is not None]
+        arguments = ", ".join(f"{name}={getattr(self, name)!r}" for name in shown)
+        return f"Budget({arguments})"
 
     @property
     def empty(self) -> bool:
         """Whether no field is set."""
-        return self.seconds is None and self.cost is None and self.nodes is None
+        return self.seconds is None and self.cost is None and self.nodes is None and self.item is None
 
     def plus(self, more: Budget) -> Budget:
         """Return these limits increased by `more`. A field without a limit stays without one."""
@@ -63,6 +87,8 @@ class Budget:
             None if self.seconds is None else self.seconds + (more.seconds or 0.0),
             None if self.cost is None else self.cost + (more.cost or 0),
             None if self.nodes is None else self.nodes + (more.nodes or 0),
+            per=self.per,
+            item=None if self.item is None else self.item + (more.item or 0),
         )
 
     def beyond(self, limits: Budget) -> Budget:
@@ -83,11 +109,39 @@ class Budget:
         :meta private:"""
         parts = []
         if self.cost is not None:
-            digits = 6 if 0 < self.cost * 100 < 1 else 2
-            parts.append(dollars(self.cost) if in_dollars else f"{float(self.cost):.{digits}f}")
+            cost = _describe_cost(self.cost, in_dollars)
+            parts.append(f"{cost} a day" if self.per else cost)
+        if self.item is not None:
+            parts.append(f"{_describe_cost(self.item, in_dollars)} an item")
         parts += [f"{self.seconds:.0f} s"] if self.seconds is not None else []
         parts += [counted(self.nodes, "node")] if self.nodes is not None else []
         return " and ".join([", ".join(parts[:-1]), parts[-1]]) if len(parts) > 1 else "".join(parts) or "nothing"
+
+
+def _describe_cost(cost: Fraction, in_dollars: bool) -> str:
+    digits = 6 if 0 < cost * 100 < 1 else 2
+    return dollars(cost) if in_dollars else f"{float(cost):.{digits}f}"
+
+
+class BudgetDay(NamedTuple):
+    """The current day of a daily budget.
+
+    Attributes:
+        cost: What each day starts with. The run's `Budget.cost` also has the increases for today.
+        ends_at: The next midnight UTC, in unix seconds.
+        paid_before: What the run was charged on earlier days.
+    """
+
+    cost: Fraction
+    ends_at: float
+    paid_before: Fraction
+
+
+def begin_day(budget: Budget | None, at: float, paid: Fraction) -> BudgetDay | None:
+    """Return the day that includes a time; None unless the budget is daily."""
+    if budget is None or budget.per is None or budget.cost is None:
+        return None
+    return BudgetDay(budget.cost, (at // DAY + 1) * DAY, paid)
 
 
 def budget_of(value: Any) -> Budget | None:

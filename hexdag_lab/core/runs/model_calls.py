@@ -286,11 +286,13 @@ class CallReport:
     of_cases: WalkerReport | None = None
 
 
-GrantKind = Literal["send", "replay", "wait", "refuse"]
+GrantKind = Literal["send", "replay", "wait", "refuse", "fail"]
 
 
 class CallGrant(NamedTuple):
     """The answer to an intent. One that has to "wait" for other calls to give money back is announced again.
+
+    After "refuse" its caller waits for money. After "fail" its item fails, because it would cost too much.
 
     Attributes:
         recorded: The receipt of the answer to replay.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from ...core.base.wording import listed
@@ -52,7 +53,10 @@ def _differs(state: RunState, name: str, value: Any) -> bool:
             return not _is_same_policy(tool_policy_of(value), state.tool_policy)
         case "budget":
             budget = value if isinstance(value, Budget) else Budget(cost=exact(value, "budget"))
-            return (state.budget or Budget()) not in (budget, _with_raises(state, budget))
+            limits = state.budget or Budget()
+            if state.day is not None:  # without the increases for today
+                limits = replace(limits, cost=state.day.cost)
+            return limits not in (budget, _with_raises(state, budget))
     return True
 
 
@@ -68,7 +72,10 @@ def _with_raises(state: RunState, budget: Budget) -> Budget:
     """The cell that has started a run still has its first budget."""
     for proposal in state.proposals.values():
         if proposal.raises is not None and proposal.state is ProposalState.APPLIED:
-            budget = budget.plus(proposal.raises)
+            increase = proposal.raises
+            if state.day is not None and not increase.per:
+                increase = replace(increase, cost=None)
+            budget = budget.plus(increase)
     return budget
 
 

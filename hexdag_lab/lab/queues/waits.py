@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...core.machine.budget.case_costs import works_without_money
 from ...core.machine.proposals.apply_proposal import missing_votes
 from ...core.machine.questions.questions import unanswered
 from ...core.machine.queues.table import graph_of, queue_of
@@ -42,6 +43,8 @@ class KnownCases:
             return True
         has_polled = self.has_polled(state)
         if (self._is_any(state, "running") and state.short is None) or _are_agents_busy(state):
+            return False
+        if works_without_money(state):
             return False
         if state.status is RunStatus.PAUSED or failed_shared_nodes(state) or _has_asking_shared_node(state):
             return True

@@ -114,6 +114,7 @@ def settle(reply: Future[Any] | None, value: Any) -> None:
 
 
 TICK_EVERY = 0.05  #: seconds between ticks of one run, at least
+MAX_WAIT = 5.0  #: seconds between two looks at the clock, which jumps when it is set or when a laptop wakes
 
 
 class Timers:
@@ -125,9 +126,9 @@ class Timers:
         self._ahead: dict[str, tuple[float, float]] = {}  # the last event's time, and since when it is future
 
     def until_due(self, led: Mapping[str, RunState]) -> float | None:
-        """Seconds until the next tick; None: no run waits for one."""
+        """Seconds until the next tick may be due; None: no run waits for one."""
         first = min((self._wait(run, state) for run, state in led.items()), default=inf)
-        return None if first == inf else max(0.0, first)
+        return None if first == inf else min(max(0.0, first), MAX_WAIT)
 
     def ticks(self, led: Mapping[str, RunState]) -> list[Item]:
         """The ticks that are due now."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from fractions import Fraction
 from operator import sub
 from typing import Any, NamedTuple
 
@@ -94,6 +95,8 @@ def money_line(state: RunState) -> str:
     totals = totals._replace(cost=totals.cost + in_studies)
     parts = [count_line(totals)] if totals.calls else []
     note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
+    if limit is not None and state.day is not None:
+        return " · ".join([*parts, _money_today(state, limit)])
     if limit is not None and counts_dollars(state):
         return " · ".join([*parts, _money_within(totals, dollars(limit)) + note])
     if totals.calls or in_studies:
@@ -101,6 +104,12 @@ def money_line(state: RunState) -> str:
     if limit is not None:
         parts.append(f"{float(state.spent()):g} of {float(limit):g} spent")
     return " · ".join(parts)
+
+
+def _money_today(state: RunState, limit: Fraction) -> str:
+    if not counts_dollars(state):
+        return f"today: {float(state.paid_of_budget):g} of {float(limit):g} spent"
+    return f"today: {_money_within(state.ledger.totals._replace(cost=state.paid_of_budget), dollars(limit))}"
 
 
 def _money_within(totals: CallTotals, limit: str) -> str:

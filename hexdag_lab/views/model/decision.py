@@ -182,7 +182,7 @@ def _cost(state: RunState, proposal: Proposal, effect: Effect) -> tuple[str, str
         return "Costs", "", ""
     if limit is None:
         return "Costs", f"{float(cost):g}" if cost else "", ""
-    left = max(limit - state.spent(), Fraction(0))
+    left = max(limit - state.paid_of_budget, Fraction(0))
     return "Costs", f"{float(cost):g} of the {float(left):g} left" if cost else "nothing", "warn" * (cost * 2 > left)
 
 

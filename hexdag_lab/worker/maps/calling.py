@@ -14,8 +14,9 @@ from typing import Any
 from ...core.base.errors import NoRetry, UnboundParameter
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
+from ...core.runs.budget import OVER_BUDGET
 from ...core.runs.items import Each
-from ...core.runs.run import is_final
+from ...core.runs.run import Failure, is_final
 from ...model_calls.tickets import Activity
 from ...pickling.ship import Loaded, is_async
 from ..agent_node import Given
@@ -137,6 +138,8 @@ class ItemCaller:
             unpaced = await self._outcome(item, failures, call, on_loop, is_rescue=is_rescue, skips_pace=True)
             if not self._loses_retries(unpaced, failures):
                 return unpaced
+        if scope.calls is not None and scope.calls.is_over_budget:
+            return ItemOutcome("failed", failure=Failure(OVER_BUDGET, scope.calls.refusal, final=True))
         if scope.attempt.signal is not None or (scope.recorder is not None and scope.recorder.refusal):
             return None
         if scope.error is not None:

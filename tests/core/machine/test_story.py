@@ -196,6 +196,7 @@ SENTENCES = [
         "v2 by ada: +1 node, ~1 node, restarts fit, re-runs load",
     ),
     (ev.RunPaused(1, 0.0, "hexdag_lab", Budget(cost=Fraction(3))), "paused by hexdag_lab: its budget lacks 3.00"),
+    (ev.BudgetRenewed(1, 0.0, Budget(cost=20, per="day"), True), "a new day has renewed the budget of $20.00 a day"),
     (
         ev.BudgetRaised(1, 0.0, Budget(90.0, Fraction(13)), "run/budget-1", "ann"),
         "the budget is 13.00 and 90 s from now on",

@@ -25,6 +25,7 @@ from ..proposals.apply_proposal import MOVED, relieve
 from ..proposals.proposals import open_vote
 from ..state import RunState, declares_cost
 from ..step import Step
+from .case_costs import increase_for_queue, lacks_money_to_begin
 from .limits import counts_dollars, describe_amount, wanted
 
 ASKER = MOVED  #: the proposer of such requests: the run itself
@@ -48,7 +49,8 @@ def watch(step: Step) -> None:
         return
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
-    lacks = _lacks(state, state.budget, step.at, step.short or bool(state.ledger.refused))
+    is_short = step.short or bool(state.ledger.refused) or lacks_money_to_begin(state)
+    lacks = _lacks(state, state.budget, step.at, is_short)
     if lacks.empty:
         return
     pause(step, ASKER, lacks)
@@ -70,10 +72,16 @@ def _lacks(state: RunState, limits: Budget, at: float, short: bool) -> Budget:
         left = spread(makespans(state.dag, state.nodes.get, (), max(1, state.slots), at, draws))
         seconds = max(1.0, float(round(left.p90)))
     lacks = wanted(state).beyond(limits) if short else Budget()
-    if lacks.cost and state.ledger.refused:
-        cents = ceil(100 * (lacks.cost + money_for_remaining_items(state)))
-        return Budget(seconds, Fraction(cents, 100), lacks.nodes)
-    return Budget(seconds, lacks.cost, lacks.nodes)
+    cost = lacks.cost
+    if cost and state.queue is not None and limits.cost is not None:
+        cost = _round_up(increase_for_queue(state, cost + money_for_remaining_items(state), limits.cost))
+    elif cost and state.ledger.refused:
+        cost = _round_up(cost + money_for_remaining_items(state))
+    return Budget(seconds, cost, lacks.nodes)
+
+
+def _round_up(cost: Fraction) -> Fraction:
+    return Fraction(ceil(100 * cost), 100)
 
 
 def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
@@ -84,6 +92,8 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
     budget = describe_amount(state, limits)
     more = describe_amount(state, lacks)
     reason = f"the budget of {budget} leaves no room for what is left: raise it by {more}?"
+    if lacks.cost and limits.per:
+        reason = f"{reason} The money is for today only; without it, the work goes on at midnight UTC."
     if state.ledger.refused:
         reason = f"{reason} {_explain_reservation(state)}"
     if lacks.cost and declares_cost(state.dag) and (state.ledger.refused or state.ledger.totals.cost):
@@ -110,6 +120,8 @@ def paused(state: RunState, fixes: Mapping[str, str] = FrozenDict()) -> str:
     budget = describe_amount(state, state.budget)
     short = describe_amount(state, state.short)
     text = f"the run is paused: its budget of {budget} lacks {short}"
+    if state.short.cost and state.budget.per:
+        text = f"{text}, and is renewed at midnight UTC"
     if not asked:
         return text
     last = max(asked, key=lambda p: (p.at, p.id))

@@ -12,7 +12,9 @@ from ...dag.node import NodeSpec
 from ...runs.budget import Budget
 from ...runs.run import SETTLED, NodeRecord
 from ..model_calls.estimates import money_for_refused
+from ..queues.table import is_stage
 from ..state import RunState, declares_cost
+from .case_costs import money_for_next_case, promised_to_cases
 from .item_costs import remaining_cost
 
 
@@ -53,7 +55,7 @@ class Purse:
             if rec.submitted and not rec.is_under_way:
                 self.promised += state.dag.entries[name].spec.cost
                 self._nodes += not rec.started
-        self._cost = state.paid + state.ledger.held + self.promised
+        self._cost = state.paid_of_budget + state.ledger.held + self.promised + promised_to_cases(state)
 
     def takes(self, spec: NodeSpec, rec: NodeRecord) -> bool:
         """Whether another attempt fits in; if so, it is spoken for."""
@@ -79,10 +81,10 @@ def purse(state: RunState) -> Purse | None:
 
 def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
-    cost = state.paid + money_for_refused(state)
+    cost = state.paid_of_budget + money_for_refused(state) + money_for_next_case(state)
     nodes = state.begun
     for name, rec in state.nodes.items():
-        if rec.state not in SETTLED and name not in state.cleanups:
+        if rec.state not in SETTLED and name not in state.cleanups and not is_stage(state, name):
             cost += remaining_cost(state, state.dag.entries[name].spec, rec)
             nodes += not rec.started
     return Budget(None, cost, nodes)

@@ -270,7 +270,7 @@ def submit_shard(step: Step, name: str, fence: int) -> Task:
 
 
 def _call_settings(state: RunState) -> CallSettings | None:
-    has_budget = state.budget is not None and state.budget.cost is not None
+    has_budget = state.budget is not None and (state.budget.cost is not None or state.budget.item is not None)
     if not has_budget and state.ledger.models is DEFAULT_MODELS:  # most tasks need not carry any
         return None
     return CallSettings(state.ledger.models, has_budget)

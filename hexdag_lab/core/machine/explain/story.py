@@ -85,6 +85,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(f"{event.node} is {event.pace or 'no longer paced'}")
     if isinstance(event, ev.CallRefused):
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
+    if isinstance(event, ev.BudgetRenewed):
+        return f"a new day has renewed the budget of {event.budget.describe(in_dollars=event.in_dollars)}"
     if isinstance(event, ev.BudgetRaised):
         in_dollars = event.proposal in proposals and proposals[event.proposal].in_dollars
         return f"the budget is {event.budget.describe(in_dollars=in_dollars)} from now on"

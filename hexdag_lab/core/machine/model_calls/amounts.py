@@ -48,11 +48,11 @@ def rest_for(state: RunState, intent: CallIntent, source: CallSource, limit: Fra
     account = ledger.account(source.account)
     prepaid = max(FREE, account.declared - account.totals.cost - account.reserved)
     rest = limit - state.paid - ledger.held + prepaid
-    expected = max(intent.least, _mean_cost(account.totals) or _mean_cost(ledger.totals))
+    expected = max(intent.least, mean_cost(account.totals) or mean_cost(ledger.totals))
     return rest if rest > expected else None
 
 
-def _mean_cost(totals: CallTotals) -> Fraction:
+def mean_cost(totals: CallTotals) -> Fraction:
     return totals.cost / max(1, totals.calls - totals.replayed - totals.failed - totals.unpriced)
 
 

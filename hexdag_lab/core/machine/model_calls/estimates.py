@@ -19,6 +19,8 @@ def one_pass(records: Mapping[str, NodeRecord], names: Iterable[str]) -> CallTot
 def money_for_refused(state: RunState) -> Fraction:
     """Return the least that lets a node go on whose call was refused."""
     amounts = [state.ledger.refused[name] for name in _waiting(state)]
+    if state.queue is not None:  # a case keeps a stage that a newer version lacks
+        amounts += [amount for name, amount in state.ledger.refused.items() if name not in state.nodes]
     return state.ledger.held + max(amounts) if amounts else FREE
 
 

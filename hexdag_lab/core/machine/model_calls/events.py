@@ -51,6 +51,7 @@ class CallRefused(Event):
     node: str
     version: int
     amount: Fraction
+    cases: tuple[str, ...] = ()  #: in a queue, those that wait for money from now on
 
 
 @record

@@ -12,6 +12,7 @@ from ...runs.agent_calls import CallOutcome
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
 from ...runs.steps import StepPlace
 from .. import events as ev
+from ..budget.item_limit import charge_item, forget_case, forget_maps
 from ..queues.table import leased_case
 from ..state import RunState
 from ..steps.passes import ScopePass
@@ -80,6 +81,7 @@ def _count(state: RunState, entry: CallEntry, times: int) -> RunState:
     if entry.source.fence < 0:
         account = account._replace(outside_pass=account.outside_pass.plus(entry.receipt, times))
     state = _with_account(state, entry.source.account, account)
+    state = charge_item(state, entry.source, entry.receipt.cost, times)
     return state._replace(ledger=state.ledger._replace(totals=state.ledger.totals.plus(entry.receipt, times)))
 
 
@@ -218,7 +220,8 @@ def receipt_of(e: ev.AgentCalled) -> CallReceipt:
 
 def _call_refused(state: RunState, e: ev.CallRefused) -> RunState:
     state = _with_account(state, e.node, state.ledger.account(e.node)._replace(was_refused=True))
-    return state._replace(ledger=state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount})))
+    ledger = state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount}))
+    return state._replace(ledger=ledger._replace(refused_cases=ledger.refused_cases.union(e.cases)))
 
 
 def _node_paced(state: RunState, e: ev.NodePaced) -> RunState:
@@ -286,6 +289,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     if state.queue is not None:  # a change starts no case again, and those that lack money keep their code
         return state
     state = guard_new_passes(state, e)
+    state = forget_maps(state, [*e.changeset.changed, *e.changeset.removed])
     if not state.ledger.refused:
         return state
     return _without_refusals(state, [*e.changeset.changed, *e.changeset.removed])  # new code may ask for less
@@ -296,13 +300,23 @@ def _without_refusals(state: RunState, nodes: Collection[str]) -> RunState:
 
 
 def _resumed(before: RunState, state: RunState, e: Any) -> RunState:
-    return state._replace(ledger=state.ledger._replace(refused=FrozenDict()))
+    return state._replace(ledger=state.ledger._replace(refused=FrozenDict(), refused_cases=frozenset()))
+
+
+def _cases_moved(before: RunState, state: RunState, e: ev.CasesMoved) -> RunState:
+    """A case that asks has to go on after the answer, whether or not there is money by then."""
+    if e.state != "asking" or not state.ledger.refused_cases:
+        return state
+    return state._replace(ledger=state.ledger._replace(refused_cases=state.ledger.refused_cases.difference(e.keys)))
 
 
 CALL_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.NodeStarted: _node_started,
     ev.NodeRepeated: _declare,
-    ev.NodeSucceeded: _declare,
+    ev.NodeSucceeded: lambda before, state, e: forget_maps(_declare(before, state, e), [e.node]),
+    ev.NodeFailed: lambda before, state, e: forget_maps(state, [e.node]),
+    ev.CaseEnded: lambda before, state, e: forget_case(state, e.key),
+    ev.CasesMoved: _cases_moved,
     ev.NodeTried: _declare,
     ev.StageEnded: _declare,
     ev.ItemsReported: _items_reported,

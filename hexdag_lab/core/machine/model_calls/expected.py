@@ -71,7 +71,7 @@ def money_left(state: RunState) -> Fraction | None:
     """What the budget has left; None without a limit of money."""
     if state.budget is None or state.budget.cost is None:
         return None
-    return max(state.budget.cost - state.spent(), Fraction(0))
+    return max(state.budget.cost - state.paid_of_budget, Fraction(0))
 
 
 def calls_text(state: RunState, expected: ExpectedCalls) -> str:

@@ -32,10 +32,12 @@ from ...runs.worker import WorkerState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..budget.case_costs import promised_to_cases
+from ..budget.item_limit import stop_for_item
 from ..budget.limits import Purse
 from ..proposals.advice import reviewer_seats
 from ..queues.retries import replay_in_order
-from ..queues.table import queue_of, version_at
+from ..queues.table import leased_case, queue_of, version_at
 from ..state import RunState
 from ..step import Step
 from ..steps.passes import ScopePass, code_of, short_digest, stamp_of
@@ -75,9 +77,12 @@ def limit_of(state: RunState, node: str = "") -> CallLimit | None:
         return None
     if node in state.dag and state.dag.entries[node].spec.always:
         return None
-    promised = Purse(state, budget).promised
+    promised = Purse(state, budget).promised + promised_to_cases(state, except_stage=node)
+    of_earlier_days = state.paid - state.paid_of_budget
     studies_hold = any(held for _, held in state.ledger.studies.values())
-    return CallLimit(budget.cost - promised, f"the run's budget of {dollars(budget.cost)}", studies_hold)
+    return CallLimit(
+        of_earlier_days + budget.cost - promised, f"the run's budget of {dollars(budget.cost)}", studies_hold
+    )
 
 
 def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
@@ -154,8 +159,15 @@ def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> No
     pairs = zip(m.report.intents, grants, strict=True)
     refused = [intent for intent, grant in pairs if grant.kind == "refuse" and not intent.agent]
     amounts = [amount_of(step.state.ledger, intent) or FREE for intent in refused]
-    if amounts and step.state.ledger.refused.get(m.node, -1) < max(amounts):
-        step.emit(ev.CallRefused, node=m.node, version=step.state.version, amount=max(amounts))
+    if not amounts:
+        return
+    state = step.state
+    known = state.ledger.refused.get(m.node)
+    amount = max(known or FREE, *amounts)
+    leased = (leased_case(state, intent.place) for intent in refused if intent.place and intent.place.stage)
+    cases = {case.key for case in leased if case and case.state == "running"} - state.ledger.refused_cases
+    if amount != known or cases:
+        step.emit(ev.CallRefused, node=m.node, version=state.version, amount=amount, cases=tuple(sorted(cases)))
 
 
 def record_ends(step: Step, report: CallReport) -> None:
@@ -182,6 +194,7 @@ def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, i
 def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLimit | None) -> list[CallGrant]:
     """Return a grant for each intent of a report, and journal the reservations."""
     state = step.state
+    is_limited = limit is not None or (state.budget is not None and state.budget.item is not None)
     grants = list[CallGrant]()
     reservations = list[CallReservation]()
     for intent in report.intents:
@@ -196,11 +209,14 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if intent.agent and (stop := _stop_for_agent(state, intent)) is not None:
             grants.append(stop)
             continue
+        if (stop := stop_for_item(state, intent, reservation, step.at)) is not None:
+            grants.append(stop)
+            continue
         fitted = reservation if limit is None else _fit(state, intent, reservation, limit, step.at)
         if isinstance(fitted, CallGrant):
             grants.append(fitted)
             continue
-        if limit is not None or intent.agent or source.fence < 0 or (source.is_walker and fitted.replays):
+        if is_limited or intent.agent or source.fence < 0 or (source.is_walker and fitted.replays):
             # Otherwise no later intent depends on it.
             state = reserve(state, fitted)
         reservations.append(fitted)

@@ -105,7 +105,8 @@ class CallLedger(NamedTuple):
         open: The calls under way, by id.
         held: The money that is set aside for them, and for those of the run's studies.
         answers: By the key of a request.
-        refused: What each node lacked money for, until the run resumes.
+        refused: What each node lacked money for, until the run resumes. `refused_cases` has the keys of such cases.
+        item_costs: Under `Budget.item`, what the calls of each item have cost, by node and by the `repr` of its key.
         studies: What each study has paid, and what it holds.
         rates: What answers have shown of the price of a name, such as that of a deployment on Azure.
         guarded: The nodes that a cell has started again, with the expected price of an item, or of the whole node.
@@ -127,6 +128,8 @@ class CallLedger(NamedTuple):
     guarded: FrozenDict[Fraction] = FrozenDict()
     holds: FrozenDict[SpendingHold] = FrozenDict()
     earlier_prices: FrozenDict[Fraction] = FrozenDict()
+    refused_cases: frozenset[str] = frozenset()
+    item_costs: FrozenDict[Overlay[Fraction]] = FrozenDict()
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

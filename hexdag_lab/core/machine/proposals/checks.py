@@ -20,6 +20,7 @@ from ...runs.plan import Plan, plan
 from ...runs.run import SETTLED
 from ...votes.agent import EXECUTOR, Seat
 from ...votes.ballot import Choice
+from ..budget.item_limit import refusal_of_maps
 from ..budget.limits import changed, counts_dollars, wanted
 from ..execution.attempts import NOTHING, capable, cut_off
 from ..queues.graph_rules import graph_problem
@@ -209,6 +210,8 @@ def _budget(state: RunState, rebased: Changeset, made: Plan, effect: Effect, at:
     limits = state.budget
     if limits is None:
         return []
+    if state.queue is None and (refused := refusal_of_maps(limits, rebased.new_specs.values())):
+        return [Check("budget", False, refused.message, "", refused.fix)]
     gained, spared = gains(state, rebased, made)
     more = sum((s.cost for s in gained), Fraction(0)) - sum((s.cost for s in spared), Fraction(0))
     nodes = len(rebased.added) - sum(_unbegun(state, name) for name in rebased.removed)

@@ -218,6 +218,8 @@ def at_rest(state: RunState) -> AlreadyDecided | None:
 
 def _no_raise(limits: Budget, raises: Budget, alone: bool) -> Refused | None:
     """Why a budget cannot be raised like that; None if it can."""
+    if raises.per and not limits.per:
+        return Refused("this run's budget is not renewed daily", rule="budget", fix="leave out per=")
     free = [f.name for f in fields(limits) if getattr(raises, f.name) and getattr(limits, f.name) is None]
     if alone and not free and not raises.empty:
         return None

@@ -9,6 +9,7 @@ from math import ceil
 
 from ...runs.cases import CaseRecord
 from ...runs.run import RunStatus
+from ..budget.case_costs import affordable_cases, count_working, lets_cases_go_on, unpaid_cases
 from ..execution.attempts import capable
 from ..execution.concurrency import is_serial
 from ..execution.leases import FULL_SECONDS, JOIN_SECONDS
@@ -32,12 +33,12 @@ def concurrency_of(state: RunState) -> int | None:
 
 def room(state: RunState) -> int | None:
     """Return how many further cases may run, on all workers; None if only the walkers limit that."""
-    if state.status is not RunStatus.RUNNING or state.ending is not None:
+    if not lets_cases_go_on(state) or state.ending is not None:
         return 0
     limit = concurrency_of(state)
     if limit is None:
         return None
-    return max(0, limit - queue_of(state).count("running"))
+    return max(0, limit - count_working(state))
 
 
 def requirements_of(state: RunState, version: int) -> frozenset[str]:
@@ -56,13 +57,23 @@ def _has_inputs(state: RunState, version: int) -> bool:
     return capable(state, requirements_of(state, version))
 
 
+def _max_new_cases(state: RunState) -> int | None:
+    limits = max_fresh(queue_of(state)), affordable_cases(state)
+    return min((limit for limit in limits if limit is not None), default=None)
+
+
+def _resumed_cases(state: RunState) -> list[CaseRecord]:
+    queue = queue_of(state)
+    return [queue.cases[key] for key in queue.resumed - unpaid_cases(state)]
+
+
 def waiting_versions(state: RunState) -> set[int]:
     """Return the versions with cases that only lack a walker, or room."""
     queue = queue_of(state)
-    if state.status is not RunStatus.RUNNING:
+    if not lets_cases_go_on(state):
         return set()
-    versions = {case.version for case in map(queue.cases.__getitem__, queue.resumed) if not case.walker}
-    if queue.fresh is not None and max_fresh(queue) != 0:
+    versions = {case.version for case in _resumed_cases(state) if not case.walker}
+    if queue.fresh is not None and _max_new_cases(state) != 0:
         versions.add(state.version)
     return {version for version in versions if _has_inputs(state, version)}
 
@@ -75,10 +86,10 @@ def is_unloadable(state: RunState, version: int) -> bool:
 def _ready_cases(state: RunState, versions: set[int]) -> Iterator[CaseRecord]:
     """Those that wait in place come first, because their walker may keep the others from its worker."""
     queue = queue_of(state)
-    resumed = sorted(map(queue.cases.__getitem__, queue.resumed), key=lambda case: case.number)
+    resumed = sorted(_resumed_cases(state), key=lambda case: case.number)
     in_place = [case for case in resumed if case.walker]
     returned = [case for case in resumed if not case.walker and case.version in versions]
-    fresh = islice(queue.fresh_cases(), max_fresh(queue)) if state.version in versions else iter(())
+    fresh = islice(queue.fresh_cases(), _max_new_cases(state)) if state.version in versions else iter(())
     return chain(in_place, merge(returned, fresh, key=lambda case: case.number))
 
 
@@ -131,7 +142,7 @@ def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
         return [queue.cases[min(decided)]]
     if len(walker.running) == 1 and _is_suspect(queue.cases[min(walker.running)]):
         return []
-    free = _places_of(state, walker, now) - len(walker.running)
+    free = _places_of(state, walker, now) - len(walker.running - unpaid_cases(state))
     own = (case for case in next_cases(state, walker.version) if case.walker in (0, walker.fence))
     cases = [case for case in islice(own, max(0, free)) if case.walker or not walker.is_closing]
     if cases and _is_suspect(cases[0]) and not walker.running:

@@ -11,6 +11,7 @@ from ...runs.steps import StepGrant, StepIntent, Wake
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..budget.item_limit import failure_before_stage
 from ..model_calls import grants
 from ..model_calls.paced_nodes import decide_pace
 from ..state import RunState
@@ -70,7 +71,7 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
     for stage, intents in by_stage.items():
         report = CallReport(tuple(intents), routes=m.report.routes)
         source = CallSource(stage, m.fence, worker=m.worker, is_walker=True)
-        found = grants.grant_all(step, report, source, grants.limit_of(step.state))
+        found = grants.grant_all(step, report, source, grants.limit_of(step.state, stage))
         if _walker_of(step.state, m) is not None:
             grants.note_refusal(step, replace(m, node=stage, report=report), found)
         granted.update(zip((intent.id for intent in intents), found, strict=True))
@@ -110,13 +111,15 @@ def _end_stage(step: Step, end: StageEnd) -> None:
     drop_requests(step, case, f"{end.stage} has ended without it")
     result = replace(end.result, value=end.result.value and step.sign(end.result.value))
     step.emit(ev.StageEnded, key=case.key, node=end.stage, version=case.version, result=result)
-    _end_if_done(step, case.key)
+    _end_if_over(step, case.key)
 
 
-def _end_if_done(step: Step, key: str) -> None:
+def _end_if_over(step: Step, key: str) -> None:
     case = queue_of(step.state).cases[key]
     if not case.stage:
         end_case(step, case, "done")
+    elif (failure := failure_before_stage(step.state, case)) is not None:
+        end_case(step, case, "failed", failure=failure)
 
 
 def _decide_cases(step: Step, m: ms.CallsReported, report: WalkerReport) -> CaseLeases | None:
@@ -174,4 +177,4 @@ def _lease(step: Step, walker: Walker) -> None:
     if keys := tuple(case.key for case in cases if not case.walker):
         step.emit(ev.CasesLeased, keys=keys, fence=walker.fence, version=walker.version)
         for key in keys:  # after a retry, the only stage that it had left may be gone
-            _end_if_done(step, key)
+            _end_if_over(step, key)

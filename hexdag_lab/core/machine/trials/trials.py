@@ -126,7 +126,7 @@ def _lacks(state: RunState, then: RunState, names: tuple[str, ...], plan: TrialP
     if state.budget is None:
         return None
     specs = [then.dag.entries[name].spec for name in names]
-    cost = sum((plan.cost_of(spec, expected_cost(state, spec)) for spec in specs), state.paid)
+    cost = sum((plan.cost_of(spec, expected_cost(state, spec)) for spec in specs), state.paid_of_budget)
     lacks = Budget(None, cost, state.begun + len(names)).beyond(state.budget)
     return None if lacks.empty else lacks
 

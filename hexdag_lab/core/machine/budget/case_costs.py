@@ -1,0 +1,110 @@
+"""The money of a queue's cases.
+
+A stage's `cost=` is charged at its end, but set aside when its case begins. So a case that has begun can pay for it.
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from itertools import chain, islice
+
+from ...runs.cases import CaseState
+from ...runs.model_calls import FREE
+from ...runs.run import RunStatus
+from ..queues.table import graph_of, queue_of
+from ..state import RunState
+
+MAX_SAMPLE = 1000  #: archived cases that an estimate reads
+MIN_INCREASE = Fraction(1, 2)  #: of the budget; cases keep coming, and each would bring a request of its own
+_OPEN: tuple[CaseState, ...] = ("waiting", "running", "asking")
+
+
+def case_price(state: RunState) -> Fraction:
+    """Return the `cost=` of all stages."""
+    costs = (state.dag.nodes[stage].cost for stage in graph_of(state).stages)
+    return sum(filter(None, costs), FREE)
+
+
+def promised_to_cases(state: RunState, *, except_stage: str = "") -> Fraction:
+    """Return the `cost=` that the cases under way have yet to be charged, at the newest prices."""
+    if state.queue is None or not case_price(state):
+        return FREE
+    total = FREE
+    cases = 0
+    for stage in graph_of(state).stages:
+        cases += sum(state.queue.count(open_state, stage) for open_state in _OPEN)
+        if stage != except_stage:
+            total += cases * state.dag.nodes[stage].cost
+    return total
+
+
+def affordable_cases(state: RunState) -> int | None:
+    """Return how many further cases may begin; None if the budget does not limit that."""
+    if state.short is not None:
+        return 0
+    if state.budget is None or state.budget.cost is None or not (price := case_price(state)):
+        return None
+    left = state.budget.cost - state.paid_of_budget - state.ledger.held - promised_to_cases(state)
+    return max(0, min(left // price, queue_of(state).total))
+
+
+def lacks_money_to_begin(state: RunState) -> bool:
+    """Running cases may still give money back, by skipping a stage."""
+    queue = state.queue
+    if queue is None or queue.fresh is None or queue.count("running"):
+        return False
+    return affordable_cases(state) == 0
+
+
+def money_for_next_case(state: RunState) -> Fraction:
+    """Return the least that lets a queue go on, apart from refused calls."""
+    promised = promised_to_cases(state)
+    if state.queue is None or state.queue.fresh is None or not (price := case_price(state)):
+        return promised
+    return promised + price + state.ledger.held
+
+
+def increase_for_queue(state: RunState, lacks: Fraction, limit: Fraction) -> Fraction:
+    """Return what to ask for, so that one request is enough for the open cases."""
+    open_cases = sum(map(queue_of(state).count, _OPEN))
+    return max(lacks + open_cases * _mean_cost(state), limit * MIN_INCREASE)
+
+
+def _mean_cost(state: RunState) -> Fraction:
+    """Cheap cases end first, so those under way count too, as half done."""
+    queue = queue_of(state)
+    cases = chain(queue.cases.values(), islice(queue.archived.values(), MAX_SAMPLE))
+    paying = [case for case in cases if case.cost]
+    ended = [case.cost for case in paying if not case.is_open]
+    under_way = [2 * case.cost for case in paying if case.is_open]
+    means = [sum(costs, FREE) / len(costs) for costs in (ended, ended + under_way) if costs]
+    return max([case_price(state), *means])
+
+
+# -- while the money is out
+
+
+def lets_cases_go_on(state: RunState) -> bool:
+    """In a pause for money, cases that have begun go on until they need some. So approved actions are carried out."""
+    if state.status is RunStatus.PAUSED:
+        return state.short is not None and state.short.seconds is None
+    return state.status is RunStatus.RUNNING
+
+
+def unpaid_cases(state: RunState) -> frozenset[str]:
+    """Return the cases that wait for the end of a pause for money. They take no room."""
+    return frozenset() if state.short is None else state.ledger.refused_cases
+
+
+def count_working(state: RunState) -> int:
+    """Count the running cases that do not wait for money."""
+    queue = queue_of(state)
+    unpaid = unpaid_cases(state)
+    return queue.count("running") - sum(len(walker.running & unpaid) for walker in queue.walkers.values())
+
+
+def works_without_money(state: RunState) -> bool:
+    """Whether a queue is paused for money, and some case can still go on."""
+    if state.short is None or not lets_cases_go_on(state):
+        return False
+    return bool(count_working(state) or queue_of(state).resumed - unpaid_cases(state))
