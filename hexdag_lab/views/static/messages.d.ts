@@ -349,12 +349,13 @@ export interface DoTell {
   text: string;
 }
 /**
- * Retry a failed node, or all of them.
+ * Retry a failed node or case, or all of them.
  */
 export interface DoRetry {
   t: "do";
   n: number;
   act: "retry";
+  case?: string;
   node?: string;
 }
 /**
@@ -548,6 +549,9 @@ export interface GraphHead {
   status: string;
   version: number;
   open: number;
+  stages?: {
+    [k: string]: string[];
+  };
 }
 /**
  * The nodes that have changed since the message before `seq`, each as number, code, began and seconds.
@@ -727,6 +731,7 @@ export interface ItemTablePage {
   };
   dry_run: string;
   notes: string[];
+  is_queue?: boolean;
 }
 /**
  * `id` is its name in `.to_pandas()`, such as "result.total".
@@ -754,6 +759,7 @@ export interface ItemTableRow {
     [k: string]: string;
   };
   old_version: number | null;
+  added_at?: number;
 }
 /**
  * A long map has no `count` until the user asks for its changes.
@@ -804,6 +810,7 @@ export interface OpenedItem {
   old: OldItem | null;
   actions: ChangedAction[];
   warnings: string[];
+  case?: OpenedCase;
 }
 export interface ItemFailure {
   error: string;
@@ -816,6 +823,23 @@ export interface OldItem {
   version: number;
   position: number;
   has_conversation: boolean;
+}
+/**
+ * `key` is exact, for requests.
+ */
+export interface OpenedCase {
+  key: string;
+  stages: CaseStage[];
+}
+/**
+ * One case in one stage. `warning` is an error after which it went on.
+ */
+export interface CaseStage {
+  name: string;
+  state: string;
+  result: ItemField[];
+  warning: string;
+  has_steps: boolean;
 }
 /**
  * Answers `ItemQuery.csv`. Without a `text`, `remark` says why.
@@ -990,6 +1014,7 @@ export interface RunFacts {
   seconds: number;
   waits: RunWaits[];
   done: number;
+  cases: string;
   cost: string;
   inputs: string;
 }
