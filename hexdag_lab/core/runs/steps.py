@@ -250,6 +250,7 @@ class EarlierSteps(NamedTuple):
         released: The gone items about which people have been asked.
         contents: The scope of each item with steps, and what identifies its value, in the order of their starts.
         renamed: By the id of a renamed key, the scope of its item.
+        former_rows: With `acted_below`, the rows of its items in earlier versions, which outlast their results.
     """
 
     saved: frozenset[str] = frozenset()
@@ -260,6 +261,7 @@ class EarlierSteps(NamedTuple):
     released: frozenset[str] = frozenset()
     contents: tuple[tuple[str, str], ...] = ()
     renamed: FrozenDict[str] = FrozenDict()
+    former_rows: tuple[Kept, ...] = ()
 
 
 @lru_cache(maxsize=4096)

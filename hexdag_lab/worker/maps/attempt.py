@@ -35,6 +35,7 @@ from ..services import Services
 from ..steps.scope import StepScope, current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .cpu_watch import CpuWatch
+from .former_rows import former_contents
 from .identity import ContentIds
 from .naming import Renames, earlier_contents, find_gone, find_renames, name_items
 from .old_records import OldRecords
@@ -134,6 +135,8 @@ class MapAttempt:
             if task.effects:  # each item that has run may have acted
                 acted |= frozenset(filter(is_keyed_scope, contents)) - steps.released
             self._steps.gone_items = find_gone(self._items, earlier, steps.acted)
+            if steps.acted_below.difference(item.scope for item in self._items):
+                contents = former_contents(steps.former_rows, world.fetch) | contents
             self._renames = find_renames(self._items, contents, acted)
         self._threads = Threads()
         self._denied = set[int]()  # the items that try again after a wrong key

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
-from contextlib import suppress
 
-from ...core.base.errors import HexdagError
-from ...core.runs.items import Each, ItemIds, ItemRow
+from ...core.runs.items import Each
 from ..results import stored
+from .former_rows import read_rows
 from .outcomes import ItemOutcome, MapItem, key_text
 
 
@@ -19,17 +18,11 @@ class OldRecords:
         self._rerun = each.rerun_at
         self._ids: dict[str, str] = {}  # by scope
         self._keys = set[str]()  # the rows of release 0.6 have no ids
-        for batch in each.old_rows:
-            if batch.codec in ("json", "json+zlib"):  # a pickle would run code
-                with suppress(HexdagError, OSError):
-                    self._add(stored.read(batch, fetch))
-
-    def _add(self, rows: list[list[str]]) -> None:
-        for fields in rows:
-            if ids := fields[len(ItemRow._fields) :]:
-                self._ids[ItemIds(*ids).scope] = ItemIds(*ids).content
+        for row, ids in read_rows(each.old_rows, fetch):
+            if ids is None:
+                self._keys.add(row.key)
             else:
-                self._keys.add(fields[ItemRow._fields.index("key")])
+                self._ids[ids.scope] = ids.content
 
     @property
     def outcome_ids(self) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...runs.steps import EarlierSteps, is_keyed_scope
+from ...runs.value import Kept
 from ..state import RunState
 from .record import ScopeRecord
 
@@ -22,6 +23,7 @@ def earlier_steps(state: RunState, node: str) -> EarlierSteps | None:
         released=steps.released,
         contents=_contents(state, node),
         renamed=steps.renamed,
+        former_rows=_former_rows(state, node, acted_below),
     )
 
 
@@ -42,6 +44,17 @@ def _acted_below(state: RunState, node: str) -> frozenset[str]:
         return frozenset()
     acted = (scope for stage in later_stages(state, node) for scope in state.steps.of_node(stage).acted)
     return frozenset(filter(is_keyed_scope, acted))
+
+
+def _former_rows(state: RunState, node: str, acted_below: frozenset[str]) -> tuple[Kept, ...]:
+    """Return the rows of the versions in which these items have acted, and of the last one with a result."""
+    if not acted_below:
+        return ()
+    scopes = (state.steps.scope(stage, item) for stage in later_stages(state, node) for item in acted_below)
+    numbers = {state.steps.entries[id_].version for scope in scopes for id_ in scope.tools.values()}
+    records = {version.number: version.nodes[node] for version in state.versions if node in version.nodes}
+    numbers.add(max((number for number, rec in records.items() if rec.result is not None), default=0))
+    return tuple(batch for number, rec in records.items() if number in numbers for batch in rec.items.rows)
 
 
 def _contents(state: RunState, node: str) -> tuple[tuple[str, str], ...]:
