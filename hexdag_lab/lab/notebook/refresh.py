@@ -17,6 +17,7 @@ from ...core.machine.execution.pruning import is_pruned
 from ...core.machine.proposals.other_results import restored
 from ...core.machine.state import RunState, Version
 from ...core.runs.inputs import inputs_after, readers, taken
+from ...core.runs.plan import plan
 from ...core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
 
 _AT_WORK = frozenset({NodeState.RUNNING, NodeState.SUSPENDED})
@@ -106,7 +107,17 @@ def refresh(
     results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
     change = replace(change, handling=FrozenDict(handling)).with_results(results)
     late = (old | dag.below(*again)) & scope & running - replaced  # they work on an old input
+    for name in _started_anyway(state, dag, change):
+        held.pop(name, None)
     return Refresh(change, held, deferred=bool(late), seconds=0.0 if again else seconds)
+
+
+def _started_anyway(state: RunState, dag: Dag, change: Changeset) -> set[str]:
+    """Return the nodes that the lab starts again: also unfinished ones below a rerun, and edited ones that wait."""
+    made, steps = plan(state.dag, dag, change, state.nodes.get, state.cleanups), state.steps
+    waiting = {*steps.parked, *steps.given_up, *(steps.entries[id_].node for id_ in steps.waits)}
+    edited = {name for name in change.changed if change.nodes[name].old != change.nodes[name].after}
+    return {*made.restart, *made.rerun, *(edited & waiting)}
 
 
 def _around(dag: Dag, names: Set[str]) -> set[str]:
