@@ -34,6 +34,7 @@ from ..core.dag.code.identity.clients.recipe import ClientRecipe, Variable, reme
 from ..core.dag.code.identity.full_digest import FullDigest
 from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.secrets import is_secret
+from .conversations import count_messages
 from .loop_connections import separate_by_loop
 from .traits import agents_reached
 
@@ -116,14 +117,15 @@ def building_scope() -> str:
 
 
 def build(recipe: ClientRecipe) -> Any:
-    """Return the client of a recipe, made once for each run in this process. Stored code names this."""
+    """Return the client of a recipe, made once for each run unless it keeps messages. Stored code names this."""
     if recipe.client is not None:
         return recipe.client
     place = _building.get() or _Building("", vars(builtins))
     key = place.scope, recipe.fingerprint, environment_digest()
     with _lock:
         is_shared = recipe.is_shared and not place.has_setup  # which may configure it for one node
-        recipe.client = _shared[key] if is_shared and key in _shared else _run(recipe, place)
+        is_reused = is_shared and key in _shared and count_messages(_shared[key]) == 0
+        recipe.client = _shared[key] if is_reused else _run(recipe, place)
         if is_shared:
             _shared[key] = recipe.client
             _shared.move_to_end(key)

@@ -62,6 +62,7 @@ from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .comparison import Fact, compare, facts_of
+from .conversations import count_messages
 from .global_objects import ObjectPart
 from .loop_connections import separate_by_loop
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
@@ -106,6 +107,7 @@ class Loaded(NamedTuple):
     sample: Callable[..., Any] | None = None
     setup: Callable[[], Any] | None = None
     unchecked: Sequence[Fact] = ()  # of a copy that no attempt has loaded; they stay with it if it is packed again
+    messages: int | None = None  #: how many its globals had at first, if it has a client
 
     def with_classes(self, classes: Mapping[tuple[str, str], type]) -> Loaded:
         """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
@@ -431,6 +433,7 @@ class _Loaded:
                     has_safe_points=has_safe_points(found.fn),
                     brought=classes,
                     unchecked=facts if run is None else (),
+                    messages=None if traits_of(data) is None else count_messages(found.fn),
                 )
             self._found.move_to_end(key)
             while len(self._found) > self._most:
@@ -474,7 +477,9 @@ load = _Loaded(256)
 
 def _is_loaded_afresh(cached: Loaded, data: bytes) -> bool:
     """A retry must not continue an agent's conversation, and another node may have undone the work of `setup=`."""
-    return bool(cached.unchecked or cached.setup or (traits_of(data) or Traits()).agent)
+    if cached.unchecked or cached.setup or (traits_of(data) or Traits()).agent:
+        return True
+    return cached.messages is not None and cached.messages != count_messages(cached.fn)
 
 
 def _compare_with_original(loaded: Loaded, facts: Sequence[Fact], run: RunCode) -> None:

@@ -46,6 +46,8 @@ def warnings_of(monkeypatch, tmp_path):
 def test_items_that_change_one_object_get_a_warning_with_its_name(warnings_of, change):
     [warning] = warnings_of(change)
     assert "`agent`" in warning
+    assert "actions may be repeated or missed" in warning
+    assert "see each other's conversation" in warning
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,7 @@ from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import owner_id
 from ...worker.process.seeded_states import NUMPY, numpy_is_seeded
+from ...worker.surroundings.context_models import context_notices
 from ...worker.surroundings.process import here
 from ...worker.surroundings.settings import remember_main_thread
 from ..kernel import current_shell
@@ -89,6 +90,9 @@ class SharedSurroundings:
                     ),
                 )
             )
+            self.show()
+        if shared is not None and (notices := list(context_notices())):
+            self._pending.extend((run, notice) for notice in notices)
             self.show()
         return shared is not None
 

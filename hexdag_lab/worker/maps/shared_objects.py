@@ -13,9 +13,10 @@ from types import FunctionType
 from typing import Any
 
 from ...core.dag.code.identity.clients.libraries import keeps_conversation, library_of
-from ...core.dag.code.identity.clients.unpicklable import attributes_of, is_instance
+from ...core.dag.code.identity.clients.unpicklable import is_instance
 from ...core.dag.code.references import is_own_code
 from ...core.runs.surroundings import RunNotice
+from ...pickling.conversations import is_conversation, last_items
 from ...pickling.global_objects import ObjectPart, parts_of, tool_options, walk_globals
 
 MAX_PARTS = 500  #: of one global
@@ -69,10 +70,10 @@ class SharedObjects:
         if any(one.path.endswith("]") and one.path not in self._known for one in (part, *part.holders())):
             return False  # under a key of its own
         self._known[part.path] = content
-        return bool(before) or _is_conversation(part.value) or self._holds_item(part.value)
+        return bool(before) or is_conversation(part.value) or self._holds_item(part.value)
 
     def _holds_item(self, value: Any) -> bool:
-        values = [value] if type(value) is str else _last_items(value)
+        values = [value] if type(value) is str else last_items(value)
         texts = [one for one in values if type(one) is str]
         for item in self._running:
             fields = item.values() if type(item) is dict else [item]
@@ -93,19 +94,15 @@ def _content(value: Any) -> str:
         return str(hash(value))
     if type(value) not in (list, deque):
         return ""
-    last = _last_items(value)
+    last = last_items(value)
     if last and all(type(item) in (int, float) for item in last):
         return ""
     return f"{len(value)} {[hash(item) for item in last if type(item) is str]}"
 
 
-def _last_items(values: list[Any] | deque[Any]) -> list[Any]:
-    return (values if isinstance(values, list) else list(values))[-3:]
-
-
 def _is_working_state(part: ObjectPart) -> bool:
     """Return whether a part is neither a list that collects results, nor a library's private bookkeeping."""
-    if _is_conversation(part.value):
+    if is_conversation(part.value):
         return True
     if _HARMLESS.search(part.name):
         return False
@@ -117,12 +114,8 @@ def _is_working_state(part: ObjectPart) -> bool:
     return "._" not in part.path and not any(map(library_of, owners))
 
 
-def _is_conversation(value: Any) -> bool:
-    messages = _last_items(value) if type(value) in (list, deque) else []
-    return any("role" in (message if type(message) is dict else attributes_of(message)) for message in messages)
-
-
 def _notice(node: str, name: str, path: str) -> RunNotice:
-    text = f"items of {node!r} that run at once share `{name}` and change `{path}`, so their results may be mixed up"
-    fix = f"create `{name}` inside the function, or set concurrency=1"
-    return RunNotice(f"{node} shares {name}", f"{text}; {fix}")
+    text = f"items of {node!r} that run at once share `{name}` and change `{path}`"
+    risk = "their results may be mixed up, and actions may be repeated or missed"
+    fix = f"create `{name}` inside the function. With concurrency=1, items would still see each other's conversation"
+    return RunNotice(f"{node} shares {name}", f"{text}, so {risk}; {fix}")
