@@ -18,7 +18,7 @@ from hexdag_lab.testing.outcome import SimulatedRun
 from hexdag_lab.testing.world import World, WorldBroken
 from tests.depth import either
 
-SEEDS = either((*range(6), 9, 11, 29), range(300))  #: 11 and 29 have found faults
+SEEDS = either((*range(6), 9, 11, 29, 50), range(300))  #: 11, 29 and 50 have found faults
 
 
 def simulate(seed: int) -> SimulatedRun:

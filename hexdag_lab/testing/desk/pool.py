@@ -37,10 +37,11 @@ class DeskPool(SimPool):
 
     def answer(self, said: ef.Answer) -> None:
         reporter = self._desk.reporters.get((said.worker, said.node, said.fence))
-        if reporter is None or (said.number < FIRST_NUMBER and not isinstance(said.content, Wake)):
-            super().answer(said)
-        else:
+        is_wake = isinstance(said.content, Wake)
+        if reporter is not None and (is_wake or said.number >= FIRST_NUMBER):
             reporter.hear(said)
+        elif not is_wake:  # as on a real worker, a wake before the first step answers no safe point
+            super().answer(said)
 
     def _start(self, attempt: Attempt, worker: str) -> None:
         super()._start(attempt, worker)
