@@ -25,6 +25,7 @@ from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.run import Bookmark, Failure
@@ -348,6 +349,11 @@ def messages(lab, run, proposal):
         ms.AllowSpending(now, "dana", ("nobody",)),
         ms.ExpectSpending(now, "dana", FrozenDict({"nobody": Fraction(1)})),
         ms.SetToolPolicy(now, "dana", hx.HumanApproval()),
+        ms.SetQueueTerms(now, "dana", QueueTerms("tickets")),
+        ms.AddCases(now, "dana", (NewCase("T1", NOTHING, "digest"),)),
+        ms.RetryCases(now, "dana", ("T1",)),
+        ms.CancelCases(now, "dana", ("T1",)),
+        ms.Poll(now, "dana"),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),
         reported,
