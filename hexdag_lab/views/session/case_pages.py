@@ -17,7 +17,7 @@ from ..model.messages import ShownParts
 
 class CasePages:
     def __init__(self) -> None:
-        self._search = _Search("")
+        self._search = _CaseSearch("")
         self._rows: dict[str, tuple[object, ItemTableRow]] = {}  # by key, with what each was made of
 
     def parts(self, view: RunView, stage: str, query: ItemQuery) -> ShownParts:
@@ -60,7 +60,7 @@ class CasePages:
             only = ""
         text = query.get("search", "").strip().casefold()
         if text != self._search.text:
-            self._search = _Search(text)
+            self._search = _CaseSearch(text)
         if not text:
             return view.cases.page(only=only, start=first, size=PAGE)
         keys = self._search.keys(view, only)
@@ -75,7 +75,7 @@ class CasePages:
         return made_of, case_row(case)
 
 
-class _Search:
+class _CaseSearch:
     """Goes through all cases once, and then through those that change, since a busy queue changes all the time."""
 
     def __init__(self, text: str) -> None:
