@@ -102,8 +102,8 @@ def module_changes(
             continue
         if file.text != old[name].text:
             yield f"the module {name} was edited ({_digest(file.text.encode())}):"
-            before, after = (masked_code(one.text).splitlines() for one in (old[name], file))
-            yield from (f"    {line}" for line in list(unified_diff(before, after, n=1, lineterm=""))[2:])
+            old_lines, lines = (masked_code(one.text).splitlines() for one in (old[name], file))
+            yield from (f"    {line}" for line in list(unified_diff(old_lines, lines, n=1, lineterm=""))[2:])
         before = module_state.values_in(file.text, old[name].state)
         for path, data in module_state.values_in(file.text, file.state).items():
             place, value = SettingPlace(name, path), pickle.loads(data)
