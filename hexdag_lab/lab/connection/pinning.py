@@ -55,7 +55,7 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
             return inputs
 
 
-def _pinned(now: Surroundings, files: drift.Files) -> Surroundings:
+def _pinned(now: Surroundings, files: drift.ModuleSources) -> Surroundings:
     # The plain state of any other module comes with the node that first uses it.
     assigned = [one for one in now.assigned if not one.is_own or one.needs_own_worker or one.place.module in files]
     return replace(now, assigned=tuple(assigned), modules=module_files.dumps(files), defaults=drift.library_defaults())
