@@ -44,20 +44,10 @@ _WITHOUT_DEAD_WIDGET = (
 def render(value: object, screen: Screen) -> Any:
     """Return the screen of a value."""
     match screen, value:
-        case "output", Run() as run:
-            return {**_run_widget(run), SVG: run_svg(run.feed.state)}
-        case "output", Study() as study:
-            return {**_board_widget(study), SVG: study_svg(repr(study).strip("<>"), study.state)}
-        case "output", SharedDraft() as draft:
-            return {**_draft_widget(draft), PLAIN: draft_text(draft), SVG: dag_svg(draft.dag)}
-        case "output", ProposalHandle() as proposal:
-            return _card_pictures(proposal, css_class="hexdag-card")
+        case "output", _:
+            return _output(value)
         case "outputs", ProposalHandle() | InboxList() | FileHistory() as shown:
             return _display(shown)
-        case "output", CallList() | Comparison() as table:
-            return {HTML: calls_html(table) if isinstance(table, CallList) else comparison_html(table)}
-        case "output", _:
-            return _trial_widget(value) if isinstance(value, TrialHandle) else pictures_of(value)
         case "dashboard", Lab() as lab:
             from .notebook.widget import WorkbenchWidget
             from .session.user_session import Identity
@@ -94,6 +84,25 @@ def render(value: object, screen: Screen) -> Any:
 
             return LiveCells(graph)
     raise TypeError(f"there is no screen {screen!r} for {value!r}")
+
+
+def _output(value: object) -> Any:
+    match value:
+        case Run():
+            return {**_run_widget(value), SVG: run_svg(value.feed.state)}
+        case Study():
+            return {**_board_widget(value), SVG: study_svg(repr(value).strip("<>"), value.state)}
+        case SharedDraft():
+            return {**_draft_widget(value), PLAIN: draft_text(value), SVG: dag_svg(value.dag)}
+        case ProposalHandle():
+            return _card_pictures(value, css_class="hexdag-card")
+        case CallList():
+            return {HTML: calls_html(value)}
+        case Comparison():
+            return {HTML: comparison_html(value)}
+        case TrialHandle():
+            return _trial_widget(value)
+    return pictures_of(value)
 
 
 def _display(value: ProposalHandle | InboxList | FileHistory) -> None:
