@@ -232,6 +232,7 @@ def test_a_call_is_corrected_in_the_side_bar(start: Start, home: Path, jupyterla
     assert "ended [7, 2]" in lab.line("ended", 60)
 
 
+@pytest.mark.slow
 def test_calls_of_a_tool_share_a_card_in_the_side_bar(
     start: Start, home: Path, jupyterlab: Any, tmp_path: Path
 ) -> None:

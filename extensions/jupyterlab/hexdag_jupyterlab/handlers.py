@@ -78,7 +78,8 @@ class _Vote(_Handler):
             body = {word: str(asked.get(word, "")) for word in WORDS}
             client = await self.clients.client(str(asked.get("lab", "")), self.agent())
             flags = {flag: asked.get(flag) is True for flag in ("renew", "in_bulk")}
-            self.tell(await client.ask("/api/vote", {**body, **flags}))
+            of_call = {name: asked[name] for name in ("edits", "for_all") if asked.get(name)}
+            self.tell(await client.ask("/api/vote", {**body, **flags, **of_call}))
         except ClientError as error:
             self.refuse(error)
 
