@@ -41,6 +41,8 @@ ACTED = (
     ev.RunResumed,
     ev.RunClosed,
     ev.ResultsPruned,
+    ev.CasesAdded,
+    ev.CaseEnded,
 )
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
@@ -184,6 +186,10 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
+        elif verb in ("add", "cases"):
+            run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket: ticket, each="tickets")))
+            run.pause()
+            run.add({"T1": "waits"})
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -310,6 +316,8 @@ IN_A_TERMINAL = {
     "tell": ["r planner hello --pool inline"],
     "judge": ["r/p3 good"],
     "answer": ["r/ok.1 yes"],
+    "add": ["r new.csv --key id"],
+    "cases": ["r --cancel T1"],
     "finish": ["r"],
     "prune": ["r --keep 1"],
     "delete": ["r"],
@@ -365,8 +373,11 @@ def in_a_terminal(lab: hx.Lab, caller: str, name: str, arguments: Any) -> str:
     by = ["--by", caller] if "--by" in commands()[name]._option_string_actions else []
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(lab, "close", lambda: None)
-        if name == "pull":
+        if name in ("add", "pull"):
             patch.chdir(Path(lab.address.removeprefix("sqlite:///")).parent)
+        if name == "add":
+            Path("new.csv").write_text("id,text\nT2,hello\n")
+        if name == "pull":
             Path("pipeline.py").write_text(lab.open_run("r").code(1))
         done = Shell(Path.cwd()).run("--store", lab.address, name, *(arguments or "").split(), *by)
     return done.stdout + done.stderr if done.returncode else ""

@@ -60,6 +60,7 @@ from ..core.studies.terms import DEFAULT_COST
 from ..core.votes.agent import Seat
 from ..pickling.pickler import made_of
 from ..runtime.publish.call_list import CallList
+from ..runtime.publish.cases import CaseList
 from ..runtime.publish.conversations.conversation import RecordedConversation
 from ..runtime.publish.conversations.reader import ConversationReader
 from ..runtime.publish.feed import Feed
@@ -293,6 +294,13 @@ class Run:
             >>> sum(action.arguments["amount"] for action in run.actions if action.name == "refund")
         """
         return self.view.actions
+
+    @property
+    def cases(self) -> CaseList:
+        """Only a queue has cases. For any other run, the error says what to read instead.
+
+        :meta private:"""
+        return self.view.cases
 
     @property
     def dry_run(self) -> bool:

@@ -52,7 +52,7 @@ class SettingAssignment:
         return self.by_program or bool(self.importers)
 
 
-class _NameScope(NamedTuple):
+class _SettingsScope(NamedTuple):
     """Where some code finds its variables. `local` has None for one that is nothing imported."""
 
     names: dict[str, Any]
@@ -86,28 +86,28 @@ class Assignments:
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
         for text in texts_of(names):
-            self._search(effects.of_text(text, runner == _PROGRAM), _NameScope(names, {}), runner)
+            self._search(effects.of_text(text, runner == _PROGRAM), _SettingsScope(names, {}), runner)
 
     def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, owner: SettingPlace | None) -> None:
         if is_library_file(code.co_filename) or (code, runner, owner) in self._seen:
             return
         self._seen.add((code, runner, owner))
         body = effects.of_function(code)
-        scope = self._enter(body, _NameScope(names, dict.fromkeys(code.co_freevars)))
+        scope = self._enter(body, _SettingsScope(names, dict.fromkeys(code.co_freevars)))
         if owner is not None and code.co_argcount:
-            scope = _NameScope(names, {**scope.local, code.co_varnames[0]: owner})
+            scope = _SettingsScope(names, {**scope.local, code.co_varnames[0]: owner})
         self._search(body, scope, runner)
 
-    def _enter(self, body: CodeEffects, outer: _NameScope) -> _NameScope:
+    def _enter(self, body: CodeEffects, outer: _SettingsScope) -> _SettingsScope:
         local = {**outer.local, **dict.fromkeys(body.local)}
         local |= {name: _absolute(place, outer.names) for name, place in body.imports.items()}
-        scope = _NameScope(outer.names, local)
+        scope = _SettingsScope(outer.names, local)
         for name, chain in body.aliases.items():
             if name in body.local:
                 local[name] = self._place_of(chain, scope)
         return scope
 
-    def _search(self, body: CodeEffects, scope: _NameScope, runner: str) -> None:
+    def _search(self, body: CodeEffects, scope: _SettingsScope, runner: str) -> None:
         for chain in (*body.changes, *_computed_changes(body, scope.names)):
             place = self._place_of(chain, scope)
             if place is not None and place.path and not self._is_internal(place, chain, scope, runner):
@@ -120,7 +120,7 @@ class Assignments:
             if function.changes or function.functions or function.setups:
                 self._search(function, self._enter(function, scope), _NOBODY)
 
-    def _is_internal(self, place: SettingPlace, chain: Chain, scope: _NameScope, runner: str) -> bool:
+    def _is_internal(self, place: SettingPlace, chain: Chain, scope: _SettingsScope, runner: str) -> bool:
         """Whether a module only builds itself, or fills a cache of its own."""
         if place.module != scope.names.get("__name__"):
             return False
@@ -140,7 +140,7 @@ class Assignments:
             assignment.importers.add(runner)
         return assignment
 
-    def _follow(self, call: Chain, scope: _NameScope, runner: str) -> None:
+    def _follow(self, call: Chain, scope: _SettingsScope, runner: str) -> None:
         """Search a function of the user's, or note one that configures a library."""
         if CALLED in call.path or call.in_place:
             return
@@ -170,7 +170,7 @@ class Assignments:
                 if type(each) is FunctionType:
                     self._called.append((each.__code__, each.__globals__, runner, owner))
 
-    def _place_of(self, chain: Chain, scope: _NameScope) -> SettingPlace | None:
+    def _place_of(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
         if chain.root in scope.local:
             start = scope.local[chain.root]
         else:
