@@ -78,11 +78,11 @@ from .core.runs.run import NodeState
 from .core.votes.agent import event_patterns
 from .core.votes.ballot import Ballot, Choice
 from .lab import Run
-from .model_calls.agent_link import AgentLink
 from .runtime.agents.agent_runner import Context
 from .runtime.publish.call_context import conversation_before, why_call_is_private
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
+from .worker.reporter.agent_link import AgentLink
 from .worker.results.preview import Preview, parts_of
 from .worker.surroundings.notices import warn_user
 

@@ -20,9 +20,9 @@ from ..core.base.errors import HexdagError, SchemaError
 from ..core.dag.options import exact
 from ..core.runs.agent_calls import Call, CallOutcome
 from ..core.runs.attempt import Spending
-from ..model_calls.agent_link import AgentLink
 from ..model_calls.formats.format import TokenUsage
 from ..model_calls.prices import price_at
+from ..worker.reporter.agent_link import AgentLink
 from .prompt_context import TOKENS
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")

@@ -1,5 +1,5 @@
 """Sees the calls of language models that users' code makes, without a change to that code.
 
 `tap` hooks the HTTP `stacks`, and recognises a request by its `formats`. What happens to it is up to the `Recorder` of
-the code that makes it: in a node, `attempt_calls` asks the lab; in a sandbox, `broker` does that from outside.
+the code that makes it: in a node, `worker.reporter` asks the lab; in a sandbox, `broker` does that from outside.
 """

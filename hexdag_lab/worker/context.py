@@ -32,13 +32,13 @@ from ..core.runs.attempt import Task, content_of
 from ..core.runs.planners import PlannerPast
 from ..core.runs.question import Ask, Question, find_repeated
 from ..core.runs.run import Bookmark
-from ..model_calls.attempt_calls import CallScope
 from ..model_calls.recorder import current_recorder
 from ..pickling.ship import pack
 from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
+from .reporter.attempt_calls import CallScope
 from .steps.scope import StepScope, current_scope
 from .steps.scope import Suspend as Suspend
 

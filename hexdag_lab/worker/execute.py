@@ -22,7 +22,6 @@ from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
-from ..model_calls.attempt_calls import AttemptCalls
 from ..pickling.pickler import Classes, made_of
 from ..pickling.ship import Loaded, load, parameters_of, traits_of
 from .agent_node import Given
@@ -55,6 +54,7 @@ from .process.shared_loop import off_the_loop
 from .process.slots import SlotClaim, function_of
 from .process.stdout_capture import Output, printing
 from .process.timeout import RunningCall, call_with_timeout
+from .reporter.attempt_calls import AttemptCalls
 from .results import stored, values
 from .results.original import Handle, Original
 from .safepoint import Displaced, SafePoints, driven

@@ -15,12 +15,12 @@ from ..core.runs.model_calls import CallReport, CallSettings, Grants, advise_pri
 from ..core.runs.surroundings import RunNotice
 from ..core.runs.value import Kept
 from ..model_calls import tap
-from ..model_calls.attempt_calls import AttemptCalls, LabLink
 from ..model_calls.recorder import recording
 from .context import CodeBlob, Note, Say, Suspend
 from .process.jobs import follow_jobs
 from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
+from .reporter.attempt_calls import AttemptCalls, LabLink
 from .services import Services
 from .steps.own_timeouts import outlasting_timeouts
 from .steps.scope import AttemptSteps, StepScope

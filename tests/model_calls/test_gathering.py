@@ -2,7 +2,7 @@
 
 import pytest
 
-from hexdag_lab.model_calls import gathering
+from hexdag_lab.worker.reporter import gathering
 
 
 class Clock:

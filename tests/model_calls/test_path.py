@@ -47,5 +47,5 @@ def test_a_call_adds_functions_of_few_files_to_a_plain_node(model):
     paths = {Path(code.co_filename) for code in with_call - without}
     files = {path.relative_to(PACKAGE).as_posix() for path in paths if path.is_relative_to(PACKAGE)}
     files = sorted(file for file in files if not file.startswith(("core/base", "core/dag", "testing")))
-    assert "model_calls/attempt_calls.py" in files
+    assert "worker/reporter/attempt_calls.py" in files
     assert len(files) < FILES_OF_0_6, "\n".join(files)

@@ -254,12 +254,13 @@ _REGROUPED = {
         "code_facts label_probe process rerun row_finder scored_run scoring"
     ),
     ("plain_files.waves", "plain_files.source.waves"): "blocks graph marks progress titles",
+    ("model_calls", "worker.reporter"): "agent_link attempt_calls gathering waits",
     ("tuner", "built_in_agents.tuner"): (
         "agent choices families history lineup locating pipelines reading rounds search space sparsity usage "
         "vectorizers writing"
     ),
 }
-#: Modules by their name in 0.5 or 0.6, and today.
+#: Modules by their name in 0.5 to 0.7, and today.
 _SINCE_0_5 = {
     **{
         f"{old}.{module}": f"{new}.{module}" for (old, new), modules in _REGROUPED.items() for module in modules.split()
@@ -270,6 +271,7 @@ _SINCE_0_5 = {
     "core.votes.evidence_style": "core.evidence.style",
     "core.votes.evidence_text": "core.evidence.text",
     "core.votes.study": "core.studies.terms",
+    "model_calls.tickets": "step_tickets",
     "plain_files.project.facts": "plain_files.study.project_facts",
     "plain_files.step1_source.source": "plain_files.source.cells",
     "plain_files.step5_experiments.probes": "plain_files.running.replay.partial_runs",

@@ -20,11 +20,11 @@ from typing import Literal, Protocol
 
 from ...core.runs.model_calls import CallReport, Grants
 from ...core.runs.pacing import PaceTarget, RateRefusal, SendSlots, SlotRequest
+from ...step_tickets import Activity
 from ..receipts import BYTES_IN_TOKEN, name_for_journal
 from ..recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
 from ..request import ModelRequest
 from ..response import read_response
-from ..tickets import Activity
 from .limits import read_refusal
 from .queue import MAX_SILENCE, QueuedCall, SendQueue
 

@@ -40,11 +40,11 @@ from ...core.runs.model_calls import CallIntent
 from ...core.runs.value import Kept
 from ...core.votes.agent import ANSWER_SECONDS, Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
-from ...model_calls.agent_link import AgentLink
 from ...pickling.ship import parameters_of
 from ...ports import StoreAway
 from ...worker.context import check_printable
 from ...worker.failures import message_of
+from ...worker.reporter.agent_link import AgentLink
 from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
 from ..publish.run_view import ProposalView, RunView

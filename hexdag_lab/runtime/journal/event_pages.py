@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import IO, NamedTuple, cast
 
 from ...core.machine.events import AnyEvent
-from ...core.machine.model_calls.grants import ROUTINE
+from ...core.machine.steps.replies import ROUTINE
 
 RECENT = 2048  #: events that always stay in memory
 PAGE = 256  #: events that are moved together

@@ -17,8 +17,8 @@ from ...core.dag.wiring import no_item_parameter
 from ...core.runs.budget import OVER_BUDGET
 from ...core.runs.items import Each
 from ...core.runs.run import Failure, is_final
-from ...model_calls.tickets import Activity
 from ...pickling.ship import Loaded, is_async
+from ...step_tickets import Activity
 from ..agent_node import Given
 from ..calls import call_callback, named_arguments, validated_input, validated_output, with_positional
 from ..context import RunContext

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 
 from ...core.runs.attempt import Task
 from ...core.runs.cases import CaseRecord
-from ...model_calls.tickets import Activity, WaitReason
+from ...step_tickets import Activity, WaitReason
 from ..process.withdrawal import Withdrawal
 from ..safepoint import Displaced
 from ..steps.scope import AttemptSteps, Suspend

@@ -18,7 +18,6 @@ from ...core.dag.wiring import MANY
 from ...core.runs.attempt import StageTask
 from ...core.runs.cases import StageResult
 from ...core.runs.run import Failure, is_final, retry_delay
-from ...model_calls.attempt_calls import AttemptCalls
 from ...pickling.pickler import made_of
 from ..agent_node import Given
 from ..calls import call_condition_of_map, named_arguments
@@ -31,6 +30,7 @@ from ..maps.identity import ContentIds
 from ..maps.outcomes import ItemOutcome, MapItem
 from ..maps.threads import Threads
 from ..process.stdout_capture import Output, printing
+from ..reporter.attempt_calls import AttemptCalls
 from ..results import stored, values
 from ..services import Services
 from ..steps.scope import InputIds, StepScope

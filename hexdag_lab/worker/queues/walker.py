@@ -21,14 +21,14 @@ from ...core.runs.cases import CaseLeases, StageEnd, WalkerReport
 from ...core.runs.run import Failure
 from ...core.runs.shards import MAX_ASKING, ItemLease
 from ...core.runs.steps import Wake
-from ...model_calls.attempt_calls import AttemptCalls
-from ...model_calls.tickets import Activity, WaitReason
+from ...step_tickets import Activity, WaitReason
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, call_in_time
 from ..failures import failure_of
 from ..maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
 from ..maps.threads import Threads
 from ..node_calls import calls_of, recording_loading, recording_steps
+from ..reporter.attempt_calls import AttemptCalls
 from ..safepoint import Displaced
 from ..services import Services
 from ..steps.scope import AttemptSteps, StepScope, Suspend

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from ...core.runs.dry_run import DryRun
 from ...core.runs.steps import StepKind, StepOutcome, step_key
 from ...model_calls.exchange import wait
-from ...model_calls.waits import ToolEnded
+from ..reporter.waits import ToolEnded
 from .arguments import digest_of
 from .scope import StepScope, current_scope
 

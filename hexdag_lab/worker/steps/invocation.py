@@ -20,12 +20,12 @@ from weakref import WeakSet
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
 from ...core.runs.correction import Correction
 from ...core.runs.steps import StepGrant, StepKind, StepOutcome, call_text, step_key
-from ...model_calls.attempt_calls import CallScope
 from ...model_calls.exchange import wait, wait_async
 from ...model_calls.recorder import in_scope
-from ...model_calls.tickets import StepTicket
-from ...model_calls.waits import ToolEnded
 from ...pickling.pickler import made_of
+from ...step_tickets import StepTicket
+from ..reporter.attempt_calls import CallScope
+from ..reporter.waits import ToolEnded
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import corrected_result, editable_schemas, may_take_note

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...core.base.errors import NoRetry
-from ...model_calls.attempt_calls import CallScope
 from ...model_calls.exchange import wait
-from ...model_calls.tickets import StepTicket
+from ...step_tickets import StepTicket
+from ..reporter.attempt_calls import CallScope
 from .scope import StepScope, Suspend
 
 MIN_WAITED_SHARE = 0.1  #: of a pass; a shorter wait that is over is not blamed for a timeout

@@ -10,8 +10,8 @@ from typing import Any
 from ...core.base.errors import NotAllowed
 from ...core.base.secrets import secrets_among
 from ...core.runs.steps import StepKind, StepOutcome
-from ...model_calls.attempt_calls import CallScope
-from ...model_calls.tickets import StepTicket
+from ...step_tickets import StepTicket
+from ..reporter.attempt_calls import CallScope
 from .arguments import text_of
 from .bound_call import BoundCall
 from .dry_listing import HeldCall, tell_parent

@@ -20,13 +20,13 @@ from ...core.runs.attempt import Task
 from ...core.runs.question import Ask, Question
 from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
 from ...core.runs.surroundings import RunNotice
-from ...model_calls.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from ...model_calls.exchange import wait
 from ...model_calls.recorder import Recorder, current_steps, in_scope
-from ...model_calls.tickets import Decision, StepTicket, new_id
-from ...model_calls.waits import Abandoned
 from ...pickling.pickler import Classes
+from ...step_tickets import Decision, StepTicket, new_id
 from ..process.withdrawal import Withdrawal
+from ..reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
+from ..reporter.waits import Abandoned
 from ..safepoint import Displaced
 from .sent_requests import SentRequest
 from .stand_ins import StandInUse

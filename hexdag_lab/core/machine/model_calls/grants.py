@@ -6,7 +6,6 @@ back, and is refused only when none can.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
@@ -21,15 +20,11 @@ from ...runs.model_calls import (
     CallReport,
     CallReservation,
     CallSource,
-    Grants,
     ModelRoute,
     dollars,
 )
 from ...runs.run import NodeState
-from ...runs.shards import ItemLease
-from ...runs.steps import StepGrant
 from ...runs.worker import WorkerState
-from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.case_costs import promised_to_cases
@@ -42,19 +37,16 @@ from ..state import RunState
 from ..step import Step
 from ..steps.passes import ScopePass, code_of, short_digest, stamp_of
 from ..steps.replay_rules import RULES, RestartCounts, restart_between
+from ..steps.replies import ROUTINE
 from ..trials.rewind import RewoundPass
 from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
 from .evolve_calls import held_with, reservation_of, reserve
 from .ledger import RecordedAnswer
-from .paced_nodes import decide_pace
 
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
 AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
 LOST = "its answer was lost"
-_OF_CASES = (ev.CasesAdded, ev.CasesLeased, ev.CasesMoved, ev.StageEnded, ev.CaseEnded)
-#: a busy map has many of these, and none of them ends an attempt or a wait
-ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded, *_OF_CASES)
 
 
 class CallLimit(NamedTuple):
@@ -138,20 +130,6 @@ def set_models(step: Step, m: ms.SetModels) -> None:
     if step.state.ledger.models != m.models and not step.state.finished:
         step.emit(ev.ModelsSet, models=m.models, by=m.by)
     step.reply(True)
-
-
-def answer(
-    step: Step,
-    m: ms.CallsReported,
-    grants: list[CallGrant],
-    of_steps: Sequence[StepGrant] = (),
-    items: int | ItemLease = 1,
-    fence: int = 0,
-) -> None:
-    """Reply to a report. A shard waits for that under its own `fence`."""
-    pace = None if m.pace is None else decide_pace(step, m, m.pace)
-    reply = Grants(tuple(grants), tuple(of_steps), items, pace)
-    step.act(ef.Answer(m.worker, m.node, fence or m.fence, m.number, reply))
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:

@@ -18,6 +18,7 @@ from .asked_questions import AnnouncedQuestion
 from .passes import may_be_outdated, pass_id_of
 from .planned_calls import DryRunCall
 from .renamed_keys import AnnouncedKey
+from .replies import reply_to_report
 from .tool_calls import AnnouncedCall
 from .whole_numbers import match_whole_numbers
 
@@ -30,7 +31,7 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
     of_steps = [_decide(step, m, intent) for intent in report.intents]
     items = _decide_items(step, m)
     _follow_new_list(step)
-    grants.answer(step, m, of_models, of_steps, items, sent.fence)
+    reply_to_report(step, m, of_models, of_steps, items, sent.fence)
     if m is sent:
         counts = (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m)
     else:  # also if the shard has ended with this report

@@ -14,7 +14,6 @@ from .. import messages as ms
 from ..execution.attempt_failures import of_current_attempt
 from ..execution.run_control import move_now
 from ..execution.shards import wake
-from ..model_calls.grants import ROUTINE
 from ..state import RunState
 from ..step import Step
 from .announced import drop, is_decided, withdraw_unawaited
@@ -22,6 +21,7 @@ from .evolve_steps import has_ended
 from .passes import has_caller, restart_ahead
 from .record import StepEntry
 from .replay_rules import RULES, UNCHANGED
+from .replies import ROUTINE
 
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn, ev.ProposalSuperseded)
 

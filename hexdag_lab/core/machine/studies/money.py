@@ -19,6 +19,7 @@ from ..model_calls.amounts import amount_of
 from ..model_calls.grants import CallLimit
 from ..state import RunState
 from ..step import Step
+from ..steps.replies import reply_to_report
 from .evolve_studies import study_of
 from .state import MAX_RESERVED_SHARE, StudyState
 
@@ -34,16 +35,16 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     grants.record_ends(step, m.report)
     payer = study.payers.get(study.running.get(str(m.fence), ""))
     if payer is None:
-        grants.answer(step, m, [CallGrant("refuse", why="the experiment has ended")] * len(m.report.intents))
+        reply_to_report(step, m, [CallGrant("refuse", why="the experiment has ended")] * len(m.report.intents))
         return
     source = CallSource(m.node, m.fence, worker=m.worker, experiment=payer, fit=m.fit)
     if why := _too_many_unpriced(step.state, m, source):
-        grants.answer(step, m, [CallGrant("refuse", why=why)] * len(m.report.intents))
+        reply_to_report(step, m, [CallGrant("refuse", why=why)] * len(m.report.intents))
         return
     limit = _limit_of(study, m)
     granted = grants.grant_all(step, replace(m.report, routes=()), source, limit)
     grants.note_refusal(step, m, granted)
-    grants.answer(step, m, granted)
+    reply_to_report(step, m, granted)
 
 
 def _too_many_unpriced(state: RunState, m: ms.CallsReported, source: CallSource) -> str:

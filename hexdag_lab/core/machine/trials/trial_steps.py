@@ -14,6 +14,7 @@ from ..execution.maps import failure_of_wrong_key
 from ..model_calls import grants
 from ..step import Step
 from ..steps.record import StepEntry
+from ..steps.replies import reply_to_report
 from ..steps.tool_calls import decide_in_trial
 from .evolve_record import trial_of
 from .rewind import RewoundPass, is_outermost
@@ -28,7 +29,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     if (id_ := _running_trial(step, m)) is not None:
         _record_ends(step, id_, m)
     of_steps = [_decide(step, m, intent) for intent in m.report.steps.intents]
-    grants.answer(step, m, _decide_calls(step, m), of_steps, _decide_items(step, m))
+    reply_to_report(step, m, _decide_calls(step, m), of_steps, _decide_items(step, m))
 
 
 def _decide_items(step: Step, m: ms.CallsReported) -> int:

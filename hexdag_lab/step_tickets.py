@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from itertools import count
 from typing import Any, Literal, Protocol, TypeVar
 
-from ..core.runs.steps import StepGrant, StepIntent, StepPlace
+from .core.runs.steps import StepGrant, StepIntent, StepPlace
 
 T = TypeVar("T")
 

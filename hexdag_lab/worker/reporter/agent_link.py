@@ -9,14 +9,14 @@ from concurrent.futures import Future
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ..core.base.errors import HexdagError
-from ..core.runs.model_calls import CallGrant, CallIntent, CallText
-from ..core.runs.value import Kept
+from ...core.base.errors import HexdagError
+from ...core.runs.model_calls import CallGrant, CallIntent, CallText
+from ...core.runs.value import Kept
+from ...model_calls.exchange import wait_async
+from ...model_calls.listener import HeardCall
+from ...model_calls.recorder import current_recorder
+from ...model_calls.texts import CallTexts, encode_batch
 from .attempt_calls import POLL_INTERVAL, CallScope
-from .exchange import wait_async
-from .listener import HeardCall
-from .recorder import current_recorder
-from .texts import CallTexts, encode_batch
 
 _log = logging.getLogger(__name__)
 

@@ -25,11 +25,11 @@ from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from uuid import uuid4
 
-from ..core.base.errors import HexdagError
-from ..core.base.field_types import encodable
-from ..core.base.secrets import masked_known
-from ..core.runs.cases import CaseLeases, WalkerReport
-from ..core.runs.model_calls import (
+from ...core.base.errors import HexdagError
+from ...core.base.field_types import encodable
+from ...core.base.secrets import masked_known
+from ...core.runs.cases import CaseLeases, WalkerReport
+from ...core.runs.model_calls import (
     CallGrant,
     CallIntent,
     CallReceipt,
@@ -40,20 +40,20 @@ from ..core.runs.model_calls import (
     MapReport,
     ModelRoute,
 )
-from ..core.runs.shards import ItemLease
-from ..core.runs.steps import NO_STEPS, StepPlace
-from ..core.runs.value import Kept
-from ..interpreter_settings import garbage
-from .exchange import waking_together
-from .failures import is_denied
+from ...core.runs.shards import ItemLease
+from ...core.runs.steps import NO_STEPS, StepPlace
+from ...core.runs.value import Kept
+from ...interpreter_settings import garbage
+from ...model_calls.exchange import waking_together
+from ...model_calls.failures import is_denied
+from ...model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
+from ...model_calls.receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
+from ...model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
+from ...model_calls.request import ModelRequest, schema_order
+from ...model_calls.response import ResponseReader
+from ...model_calls.texts import CallTexts, TextReader, TextWriter
+from ...step_tickets import Activity, Decision, Ticket
 from .gathering import let_news_gather
-from .pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
-from .receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
-from .recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
-from .request import ModelRequest, schema_order
-from .response import ResponseReader
-from .texts import CallTexts, TextReader, TextWriter
-from .tickets import Activity, Decision, Ticket
 from .waits import AttemptWaits, StepNews
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back

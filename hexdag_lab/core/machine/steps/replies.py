@@ -1,0 +1,32 @@
+"""The one reply to an attempt's report, for its model calls, tool calls, questions and items."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...runs.model_calls import CallGrant, Grants
+from ...runs.shards import ItemLease
+from ...runs.steps import StepGrant
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..model_calls.paced_nodes import decide_pace
+from ..step import Step
+
+_OF_CASES = (ev.CasesAdded, ev.CasesLeased, ev.CasesMoved, ev.StageEnded, ev.CaseEnded)
+#: a busy map has many of these, and none of them ends an attempt or a wait
+ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded, *_OF_CASES)
+
+
+def reply_to_report(
+    step: Step,
+    m: ms.CallsReported,
+    grants: list[CallGrant],
+    of_steps: Sequence[StepGrant] = (),
+    items: int | ItemLease = 1,
+    fence: int = 0,
+) -> None:
+    """Reply to a report. A shard waits for that under its own `fence`."""
+    pace = None if m.pace is None else decide_pace(step, m, m.pace)
+    reply = Grants(tuple(grants), tuple(of_steps), items, pace)
+    step.act(ef.Answer(m.worker, m.node, fence or m.fence, m.number, reply))
