@@ -9,6 +9,7 @@ Names are loaded when they are first used (PEP 562), so that the import itself c
 """
 
 from importlib import import_module
+from sys import _getframe
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -223,7 +224,7 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
         if name not in _HOME:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         if name == "Lab":
-            with import_module(".runtime.pools.local.head_start", __name__).importing_lab():
+            with import_module(".runtime.pools.local.head_start", __name__).importing_lab(_getframe(1)):
                 import_module(_HOME[name], __name__)
         value = globals()[name] = getattr(import_module(_HOME[name], __name__), name)
         return value

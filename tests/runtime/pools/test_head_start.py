@@ -34,6 +34,11 @@ def test_only_a_cell_that_opens_the_default_pool_gets_a_head_start(cell, opens):
     assert head_start.opens_own_cluster(cell) is opens
 
 
+def test_in_a_script_only_the_line_that_opens_the_lab_gets_a_head_start():
+    script = "from hexdag_lab import Lab\nwith hx.Lab() as lab:\n    pass"
+    assert [line for line in (1, 2, 3) if head_start.opens_own_cluster(script, line=line)] == [2]
+
+
 @pytest.fixture
 def server(tmp_path, monkeypatch):
     """A function that imports `Lab` as a kernel does, and returns the process that this has started."""

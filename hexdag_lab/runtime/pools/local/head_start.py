@@ -1,4 +1,4 @@
-"""Starts the forking process of a cluster before its lab: while a kernel imports `Lab`, or a command runs a file.
+"""Starts the forking process of a cluster before its lab: while a program imports `Lab`, or a command runs a file.
 
 It takes most of a second, and a worker can import its libraries only afterwards. This module must stay quick to import.
 """
@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import ast
 import atexit
+import linecache
 import sys
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import FrameType
 from typing import NamedTuple
 
 from ...temporary_folders import remove_folder
@@ -31,11 +33,11 @@ _waiting: list[_Waiting] = []  # at most one; `pop` gives it to only one thread
 
 
 @contextmanager
-def importing_lab() -> Iterator[None]:
-    """Start the forking process for `take`, if the running cell opens a lab with workers of its own."""
+def importing_lab(caller: FrameType | None = None) -> Iterator[None]:
+    """Start the forking process for `take`, if the caller is about to open a lab with workers of its own."""
     processes = None
     try:
-        if FORKS and not _waiting and "ipykernel" in sys.modules and opens_own_cluster(running_cell()):
+        if FORKS and not _waiting and _expects_own_cluster(caller):
             with suppress(OSError):  # the cluster tries again, and reports the error
                 processes = Processes(cluster_folder())
                 processes.prepare()
@@ -77,21 +79,32 @@ def take() -> Processes | None:
     return None
 
 
+def _expects_own_cluster(caller: FrameType | None) -> bool:
+    if "ipykernel" in sys.modules:
+        return opens_own_cluster(running_cell())
+    if caller is None or caller.f_globals.get("__name__") != "__main__":
+        return False
+    # Only this very line counts, because a script may fork, or run for long, between its imports and its lab.
+    script = "".join(linecache.getlines(caller.f_code.co_filename))
+    return opens_own_cluster(script, line=caller.f_lineno)
+
+
 def running_cell() -> str:
     """Return the code of the notebook's latest cell; empty in other programs."""
     cells = vars(sys.modules["__main__"]).get("_ih")
     return str(cells[-1]) if type(cells) is list and cells else ""
 
 
-def opens_own_cluster(cell: str) -> bool:
-    """Whether a cell calls `Lab` with the default pool."""
+def opens_own_cluster(source: str, *, line: int | None = None) -> bool:
+    """Whether some code, or one line of it, calls `Lab` with the default pool."""
     with suppress(SyntaxError, ValueError, RecursionError):
         return any(
             isinstance(call, ast.Call)
             and ast.unparse(call.func).rpartition(".")[2] == "Lab"
+            and line in (None, call.lineno)
             and not call.args
             and _OTHER_POOLS.isdisjoint(keyword.arg for keyword in call.keywords)
-            for call in ast.walk(ast.parse(cell))
+            for call in ast.walk(ast.parse(source))
         )
     return False
 
