@@ -96,7 +96,8 @@ def test_an_agents_approved_change_stays_and_an_edit_of_that_node_is_a_conflict(
     assert desk.wait(PATIENCE)["reply"] == {"T1": "dear coached"}
 
 
-def test_after_a_pull_an_edit_is_proposed_again(lab, tmp_path):
+@pytest.mark.parametrize("runs_between", [True, False])
+def test_after_a_pull_an_edit_is_proposed_again(lab, tmp_path, runs_between):
     def cell():
         return lab.queue("desk", runpy.run_path(str(file))["dag"])
 
@@ -110,8 +111,11 @@ def test_after_a_pull_an_edit_is_proposed_again(lab, tmp_path):
     file.write_text(original.replace("{}", "{1: 2}"))
     assert "Undo your edit" in cell().cell_status.text
     file.write_text(original)
+    in_kernel = runpy.run_path(str(file))["dag"]
     desk.pull(file)
-    assert not cell().cell_status.differs
+    assert not lab.queue("desk", in_kernel).inbox()
+    if runs_between:
+        assert not cell().cell_status.differs
     file.write_text(file.read_text().replace("coached", "mine"))
     assert "mine" in decide(cell()).diff
 

@@ -24,6 +24,7 @@ from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Choice
 from ..connection.connection import Connection
 from ..connection.followed_by import following_notebook
+from ..queues.cell import note_pull
 from ..source_change import stored_functions
 from ..source_check import changed_sources, plan_of
 from . import files
@@ -100,6 +101,8 @@ def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check:
         # Jupyter refuses a pair whose notebook is the newer file.
         rewritten = {str(path): path.read_bytes() for path in scripts if str(path) not in new}
         files.write(new | rewritten, old | rewritten)
+    if state.queue is not None and not check:
+        note_pull(connection, state, nodes.keys() - merges[0].left_out.keys())
     by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
     notes = [note for merged in merges for note in merged.notes]
     notes += [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -62,6 +62,7 @@ class _LastCall(NamedTuple):
 
     agreed: dict[str, int]
     proposal: str
+    pulled: dict[str, int]
 
 
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
@@ -77,7 +78,8 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     if SETTINGS in settings:
         kept = {**kept, SETTINGS: settings[SETTINGS]}
     cell = QueueContent(state.dag if dag is None else dag, kept)
-    merge = merge_cell(state, cell, last.agreed, [proposal for proposal in own if _is_turned_down(proposal, last)])
+    turned_down = [proposal for proposal in own if _is_turned_down(proposal, last)]
+    merge = merge_cell(state, cell, last.agreed, last.pulled, turned_down)
     lines = list(_describe(name, merge))
     try:  # half of an edit could break real cases, so a conflict holds back all of it
         change = change_of(state, cell, [] if merge.conflicts else merge.edited)
@@ -88,7 +90,7 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     given = [part for part in merge.same if (inputs if part.startswith(INPUT) else dag) is not None]
     agreed = last.agreed | dict.fromkeys(given, state.version)
     is_still_refused = last.proposal in merge.rejected.values()
-    _save(connection, name, _LastCall(agreed, last.proposal if is_still_refused else id_))
+    _save(connection, name, _LastCall(agreed, last.proposal if is_still_refused else id_, last.pulled))
     connection.names.share(name, namespaces_of(cell.dag.nodes.values()))
     state = connection.feed(name).state
     if id_:
@@ -98,6 +100,13 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     if (conflicts or behind) and in_cell():
         screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
     return CellStatus(text, id_, conflicts, behind, bool(lines))
+
+
+def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> None:
+    """Remember that a file has these nodes as the queue does, so that an edit of them is no conflict."""
+    last = _load(connection, state.run)
+    pulled = {**last.pulled, **dict.fromkeys(nodes, state.version)}
+    _save(connection, state.run, last._replace(pulled=pulled))
 
 
 def describe_version(state: RunState) -> str:
@@ -169,7 +178,8 @@ def _describe(name: str, merge: CellMerge) -> Iterator[str]:
 
 def _load(connection: Connection, name: str) -> _LastCall:
     found = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
-    return _LastCall({}, "") if found is None else _LastCall(**json.loads(found.data))
+    saved = {} if found is None else json.loads(found.data)
+    return _LastCall({}, "", {})._replace(**saved)
 
 
 def _save(connection: Connection, name: str, call: _LastCall) -> None:

@@ -52,13 +52,21 @@ class CellMerge:
 
 
 def merge_cell(
-    state: RunState, cell: QueueContent, agreed: Mapping[str, int], turned_down: Iterable[Proposal]
+    state: RunState,
+    cell: QueueContent,
+    agreed: Mapping[str, int],
+    pulled: Mapping[str, int],
+    turned_down: Iterable[Proposal],
 ) -> CellMerge:
-    """Sort the parts. `agreed` has the last version in which an earlier call found each of them the same."""
+    """Sort the parts. `agreed` has the last version in which an earlier call found each of them the same.
+
+    `pulled` has the last that was written into a file. That is a base only for new edits, since a kernel may still
+    have the old code, which must not undo the change."""
     merge, head = CellMerge(), state.versions[-1]
     refusals = [(proposal, content_after(state, proposal)) for proposal in turned_down]
     for part in _parts(cell, *state.versions):
         base = max(agreed.get(part, 1), _last_given(state, part))
+        seen = max(base, pulled.get(part, 1))
         if _is_same(part, head, cell):
             merge.same.append(part)
         elif number := _reverted_version(state, part, cell):
@@ -67,7 +75,7 @@ def merge_cell(
             merge.behind.append(part)
         elif ids := [proposal.id for proposal, after in refusals if _asked_for(state, proposal, after, part, cell)]:
             merge.rejected[part] = ids[-1]
-        elif any(_is_same(part, head, version) for version in state.versions[:base]):  # also after a revert
+        elif any(_is_same(part, head, version) for version in state.versions[:seen]):  # also after a revert
             merge.edited.append(part)
         else:
             merge.conflicts.append(part)
