@@ -180,7 +180,8 @@ class ModelAttempt:
         link = self.question.link
         spending = self.question.spending()
         limits = AgentLimits(self.mind.tokens, self.mind.cost)
-        if limits == AgentLimits() and spending.budget is None:
+        is_in_item = link is not None and link.item is not None  # the budget may limit only that
+        if limits == AgentLimits() and spending.budget is None and not is_in_item:
             return ""
         # The call is journaled once, so its reservation also covers its earlier requests.
         tokens += sum(self.tokens)

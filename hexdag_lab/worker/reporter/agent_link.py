@@ -28,12 +28,14 @@ class AgentLink(NamedTuple):
         ask: Announces a call once. The future gets the `kind` and the `why` of its grant, or an error.
         store: Writes a batch of texts.
         item: In a map, the position or key of the item that the agent runs.
+        case: In a queue, the pass of that case. If the money is out, it ends, and the stage starts again later.
     """
 
     agent: str
     ask: Callable[[CallIntent], Future[Any]]
     store: Callable[[bytes], Kept]
     item: Any = None
+    case: CallScope | None = None
 
     @classmethod
     def in_node(cls, agent: str) -> AgentLink | None:
@@ -41,15 +43,22 @@ class AgentLink(NamedTuple):
         scope = current_recorder()
         if not isinstance(scope, CallScope):
             return None
-        return cls(agent, scope.attempt.reserve_for_agent, scope.attempt.link.store, scope.item)
+        case = scope if scope.place is not None and scope.place.stage else None
+        return cls(agent, scope.attempt.reserve_for_agent, scope.attempt.link.store, scope.item, case)
 
     async def reserve(self, intent: CallIntent) -> str:
         """Wait until a call has its money. Return why it gets none; empty if it has. Raises `HexdagError`."""
+        if self.case is not None:
+            if self.case.refusal:  # a shorter answer might fit, but would fail the case if it were cut off
+                return self.case.refusal
+            intent = replace(intent, place=self.case.place)
         while True:
             answer = await wait_async(self.ask(replace(intent, agent=self.agent, item=self.item)))
             if isinstance(answer, Exception):
                 raise answer
             grant = CallGrant(answer[0], why=answer[-1])
+            if grant.kind == "refuse" and self.case is not None:
+                self.case.refusal = grant.why
             if grant.kind != "wait":
                 return grant.why
             await asyncio.sleep(POLL_INTERVAL)

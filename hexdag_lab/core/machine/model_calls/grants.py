@@ -133,9 +133,9 @@ def set_models(step: Step, m: ms.SetModels) -> None:
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
-    """Record that a node lacks money. An agent that runs a node gives no answer instead, as it does for a vote."""
+    """Record that a node lacks money. Outside of a queue, its agent gives no answer instead, as it does for a vote."""
     pairs = zip(m.report.intents, grants, strict=True)
-    refused = [intent for intent, grant in pairs if grant.kind == "refuse" and not intent.agent]
+    refused = [intent for intent, grant in pairs if grant.kind == "refuse" and (intent.place or not intent.agent)]
     amounts = [amount_of(step.state.ledger, intent) or FREE for intent in refused]
     if not amounts:
         return
@@ -227,8 +227,11 @@ def _is_repeat(known: CallReservation, new: CallReservation) -> bool:
 def _stop_for_agent(state: RunState, intent: CallIntent) -> CallGrant | None:
     """Return the grant for a call that does not fit its agent's own limits; None if it does."""
     spending = state.spending(intent.agent)
+    is_in_case = intent.place is not None
+    if is_in_case:  # it waits for the queue's money like any other, but no wait renews an agent's own limits
+        spending = spending._replace(budget=None)
     if why := spending.why_over(intent.limits, intent.tokens, intent.amount):
-        return CallGrant("refuse", why=why)
+        return CallGrant("fail" if is_in_case else "refuse", why=why)
     others = [each for each in state.ledger.open.values() if each.source.agent == intent.agent and each.id != intent.id]
     tokens = intent.tokens + sum(each.tokens for each in others)
     cost = sum((each.amount or FREE for each in others), intent.amount or FREE)

@@ -1,0 +1,73 @@
+"""What a case costs, and what becomes of an agent's stage when the money is out."""
+
+from __future__ import annotations
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.machine.invariants import violations
+from tests.agents.conftest import NEEDS_MODELS
+from tests.model_calls.billing import MODELS, PRICE, Model, ask
+from tests.model_calls.test_daily_and_item_budgets import next_day  # noqa: F401
+from tests.queues.walking import ME, PATIENCE, states
+
+
+@pytest.fixture
+def lab():
+    with hx.Lab(pool="inline", store="memory://", owner=ME, models=MODELS) as made:
+        yield made
+
+
+@pytest.fixture
+def model():
+    with Model() as made:
+        yield made
+
+
+@hx.node(each="topics")
+def clean(topic: str) -> str:
+    return topic.strip()
+
+
+@hx.node(agent="writer", each="clean")
+def title(topic: str) -> str:
+    """Write a title."""
+
+
+def titles(lab, model, budget, **limits):
+    lab.add_agent(hx.LLMAgent("writer", model="metered", url=model.url, answer_tokens=10, votes=False, **limits))
+    desk = lab.queue("desk", hx.Dag.of(clean, title), budget=budget)
+    desk.add({key: f"topic {key}" for key in "abcdefgh"})
+    desk.wait_for_inbox(PATIENCE)
+    return desk
+
+
+@NEEDS_MODELS
+@pytest.mark.slow
+@pytest.mark.parametrize("is_approved", [True, False])
+def test_the_cases_of_an_agent_wait_for_more_money_or_the_next_day(next_day, lab, model, is_approved):  # noqa: F811
+    desk = titles(lab, model, hx.Budget(cost=0.04, per="day"))
+    assert (desk.status, model.bill) == ("PAUSED", 4 * PRICE)
+    (request,) = desk.inbox()
+    if is_approved:
+        request.vote(ME, "approve")
+    else:
+        next_day()
+    desk.feed.wait(lambda state: state.queue.count("done") == 8, PATIENCE)
+    assert desk.spent == model.bill == 8 * PRICE
+    assert {case.cost for case in desk.cases.values()} == {0.01}
+    assert sum(event.kind == "AgentCalled" for event in desk.events()) <= 12
+    assert not desk.state.suspended
+    assert not violations(desk.state)
+
+
+@NEEDS_MODELS
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("budget", "limits", "error"),
+    [(hx.Budget(item=0.005), {}, "budget for one item"), (5, {"cost": 0.005}, "its cost limit")],
+)
+def test_a_limit_that_no_wait_renews_fails_the_cases_of_an_agent(lab, model, budget, limits, error):
+    desk = titles(lab, model, budget, **limits)
+    assert (set(states(desk).values()), desk.inbox(), model.bill) == ({"failed"}, [], 0)
+    assert error in desk.cases["a"].error
