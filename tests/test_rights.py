@@ -186,7 +186,7 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
-        elif verb in ("add", "cases"):
+        elif verb in ("add", "case", "cases"):
             run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket: ticket, each="tickets")))
             run.pause()
             run.add({"T1": "waits"})
@@ -248,6 +248,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "rewind": [{"run": "r", "node": "fit", "item": None, "step": ""}],
     "tell": [{"agent": "planner", "text": "hello"}],
     "answer": [ANSWER],
+    "case": [{"verb": "cancel", "key": "T1"}],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
     "stop_study": [{"study": "r~s1"}],
     "extend_study": [{"study": "r~s1", "experiments": 5, "seconds": 0}],

@@ -30,6 +30,37 @@ def test_a_case_is_found_read_and_decided_in_its_row(lab, desk, pages):
         assert pages.errors == []
 
 
+def test_cases_are_sorted_exported_and_cancelled_on_a_phone(lab, desk, pages):
+    with pytest.warns(UserWarning, match="another value"):
+        desk.add({"T1": "And my plate"})
+    with closing(Serving(lab, {"t": "dana"})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Run", viewport={"width": 390, "height": 800})
+        expect(page.locator(".queue-warning")).to_contain_text("1 flagged key", timeout=90_000)
+        page.get_by_title("Sort by actions").click()
+        keys = page.locator(".item-grid tbody th")
+        expect(keys).to_contain_text(["T2", "T1", "T3"])
+        with page.expect_download() as download:
+            page.get_by_role("button", name="CSV").click()
+        assert "refund 900?" in download.value.path().read_text("utf-8")
+        keys.first.click()
+        page.get_by_role("button", name="Cancel this case").click()
+        page.get_by_role("button", name="Cancel it for good?").click()
+        expect(page.locator("header.top")).to_contain_text("1 cancelled")
+        assert desk.inbox() == []
+        assert pages.errors == []
+
+
+def test_a_report_lists_the_failed_cases_and_the_newest(desk, pages, tmp_path):
+    desk.add({"T4": "thanks"}, done=True)
+    file = desk.report(tmp_path / "desk.html")
+    assert "hunter2" not in file.read_text("utf-8")
+    page = pages.open(file.as_uri())
+    expect(page.locator("#head")).to_contain_text("4 cases: 1 asking")
+    rows = page.locator(".saved-items tbody tr")
+    expect(rows).to_contain_text(["no such order", "thanks", "<b>torn</b>", "We have paid 12"])
+    assert pages.errors == []
+
+
 @pytest.mark.slow
 def test_a_change_is_approved_in_a_cell_and_taken_into_the_notebook(open_notebook):
     code = "def solve(ticket):\n    return 'coached'"

@@ -5,24 +5,38 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
+from ...core.machine.queues.table import waiting_steps
 from ...core.runs.value import DATA_CODECS, Kept
 from .cases import MAX_SHOWN, Case
 from .item_cells import ABSENT, shown_text
+from .run_view import step_reader
+from .step_list import RecordedStep
 
 
-def shown_value(case: Case) -> Any:
+def shown_value(case: Case, max_bytes: float = MAX_SHOWN) -> Any:
     """Return what a case was added with; `ABSENT` if that is private."""
-    return _load(case, case.row.value, case.value_text)
+    return _load(case, case.row.value, case.value_text, max_bytes)
 
 
-def shown_results(case: Case) -> dict[str, Any]:
+def shown_results(case: Case, max_bytes: float = MAX_SHOWN) -> dict[str, Any]:
     """Return its results by stage, without the private ones."""
-    return {stage: _load(case, case.row.results[stage].value, text) for stage, text in case.result_texts.items()}
+    ends = case.row.results
+    return {stage: _load(case, ends[stage].value, text, max_bytes) for stage, text in case.result_texts.items()}
+
+
+def shown_actions(case: Case) -> list[RecordedStep]:
+    """Return its calls that wait for a decision, and then the actions that have run."""
+    reader = step_reader(case.view)
+    waiting = [entry for entry in waiting_steps(case.view.state, case.row) if entry.intent.kind != "question"]
+    return [*map(reader._tool, waiting), *reader.actions(case.row.steps)]
 
 
 def shows_text(case: Case, search: str) -> bool:
     """Whether the table has this casefolded text for a case."""
     if case._matches(search):
+        return True
+    intents = (case.view.state.steps.entries[id_].intent for id_ in case.row.steps)
+    if any(intent.kind == "action" and search in intent.name.casefold() for intent in intents):
         return True
     stored = (case.row.value, *(end.value for end in case.row.results.values()))
     if all(kept is None or kept.codec in DATA_CODECS for kept in stored):
@@ -30,11 +44,11 @@ def shows_text(case: Case, search: str) -> bool:
     return any(search in shown_text(value).casefold() for value in (shown_value(case), *shown_results(case).values()))
 
 
-def _load(case: Case, kept: Kept | None, text: str) -> Any:
+def _load(case: Case, kept: Kept | None, text: str, max_bytes: float) -> Any:
     """`text` stands in for a value that cannot be loaded. A private value has none."""
     if kept is None or not text:
         return ABSENT
-    if kept.size <= MAX_SHOWN:
+    if kept.size <= max_bytes:
         with suppress(Exception):  # loading runs the code of any class, which this process may lack
             return case._read(kept)
     return text

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
-from fractions import Fraction
 from operator import sub
 from typing import Any, NamedTuple
 
@@ -95,8 +94,8 @@ def money_line(state: RunState) -> str:
     totals = totals._replace(cost=totals.cost + in_studies)
     parts = [count_line(totals)] if totals.calls else []
     note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
-    if limit is not None and state.day is not None:
-        return " · ".join([*parts, _money_today(state, limit)])
+    if today := money_today(state):
+        return " · ".join([*parts, f"today: {today}"])
     if limit is not None and counts_dollars(state):
         return " · ".join([*parts, _money_within(totals, dollars(limit)) + note])
     if totals.calls or in_studies:
@@ -106,10 +105,14 @@ def money_line(state: RunState) -> str:
     return " · ".join(parts)
 
 
-def _money_today(state: RunState, limit: Fraction) -> str:
+def money_today(state: RunState) -> str:
+    """Return "$1.66 of $20.00"; empty without a daily budget."""
+    limit = None if state.budget is None else state.budget.cost
+    if limit is None or state.day is None:
+        return ""
     if not counts_dollars(state):
-        return f"today: {float(state.paid_of_budget):g} of {float(limit):g} spent"
-    return f"today: {_money_within(state.ledger.totals._replace(cost=state.paid_of_budget), dollars(limit))}"
+        return f"{float(state.paid_of_budget):g} of {float(limit):g} spent"
+    return _money_within(state.ledger.totals._replace(cost=state.paid_of_budget), dollars(limit))
 
 
 def _money_within(totals: CallTotals, limit: str) -> str:

@@ -2,42 +2,46 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
 from itertools import islice
+from math import inf
 from textwrap import dedent
 from typing import Any
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.base.wording import dollars, shortened
-from ...core.machine.queues.table import waiting_steps
-from ...runtime.publish.cases import Case
+from ...runtime.publish.cases import MAX_SHOWN as MAX_LOADED
+from ...runtime.publish.cases import Case, CaseList
 from ...runtime.publish.item_cells import ABSENT, leaves
-from ...runtime.publish.shown_cases import shown_results, shown_value
+from ...runtime.publish.shown_cases import shown_actions, shown_results, shown_value
+from ...runtime.publish.step_list import RecordedStep
 from .item_data import CaseStage, ItemColumn, ItemFailure, ItemTableRow, OpenedItem
-from .item_fields import cell_text, field_name, opened_fields
+from .item_fields import MAX_CELL, cell_text, opened_fields
+from .item_table import column_id, csv_cell, masked_cell
+from .items import MAX_SAVED
 from .queue_panel import FLAG_ADVICE
 
 MAX_COLUMNS = 20  #: for the fields of one value
 MAX_SHOWN = 3  #: of them, until the user chooses others
 MAX_ERROR = 6000  #: characters
 SIGNS = {"done": "●", "rescued": "●", "skipped": "–", "running": "◑", "asking": "◔", "failed": "✕", "cancelled": "⊘"}
+_AMOUNT_NAME = re.compile(
+    r"(^|_)(amount|price|total|sum|quantity|cents|dollars|euros|usd|eur)(_(?!id$)|$)", re.IGNORECASE
+)
+_NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
 def case_row(case: Case) -> ItemTableRow:
-    signs = "".join(SIGNS.get(_state_in(case, stage), "○") for stage in case.stages)
-    where = f" in {case.stage}" if case.stage else ""
-    flag = ", flagged" if case.is_flagged else ""
     cells = {
-        "stage": f"{signs} {case.state}{where}{flag}",
+        "stage": _progress(case),
         "error": cell_text(case.error or ""),
         "actions": _actions(case),
         "cost": dollars(case.cost) if case.cost else "",
         "version": f"v{case.version}" if case.version else "",
-        **_cells("value", shown_value(case)),
     }
-    for stage, result in shown_results(case).items():
-        cells |= _cells(f"result.{stage}", result)
+    cells |= {id_: cell_text(cell, id_) for id_, cell in _fields(case, MAX_COLUMNS).items()}
     return {
         "position": case.row.number,
         "key": safe_line(case.key),
@@ -50,31 +54,108 @@ def case_row(case: Case) -> ItemTableRow:
     }
 
 
-def _cells(prefix: str, value: Any) -> dict[str, str]:
-    cells = {}
-    for path, cell in islice(leaves(value), MAX_COLUMNS):
-        name = field_name(path)
-        cells[f"{prefix}.{name}" if path else prefix] = cell_text(cell, name)
-    return cells
+def _progress(case: Case) -> str:
+    signs = "".join(SIGNS.get(_state_in(case, stage), "○") for stage in case.stages)
+    where = f" in {case.stage}" if case.stage else ""
+    flag = ", flagged" if case.is_flagged else ""
+    return f"{signs} {case.state}{where}{flag}"
+
+
+def _fields(case: Case, max_fields: int | None, max_bytes: float = MAX_LOADED) -> dict[str, Any]:
+    """Return the fields of its value and its results, by column."""
+    values = {"value": shown_value(case, max_bytes)}
+    values |= {f"result.{stage}": result for stage, result in shown_results(case, max_bytes).items()}
+    fields = {}
+    for part, value in values.items():
+        for path, cell in islice(leaves(value), max_fields):
+            fields[column_id(part, path)] = cell
+    return fields
+
+
+def _amount(action: RecordedStep) -> str:
+    """An amount is known by its name, since other numbers are mostly ids."""
+    for name, value in action.arguments.items():
+        if _AMOUNT_NAME.search(name) and _NUMBER.fullmatch(text := cell_text(value)):
+            return text
+    return ""
+
+
+def _action_text(action: RecordedStep) -> str:
+    ending = {"done": "", "waiting": "?"}.get(action.state, f" ({action.state})")
+    return f"{action.name} {_amount(action)}".rstrip() + ending
+
+
+def _ranked_actions(case: Case) -> list[RecordedStep]:
+    """What may need a person comes first, and then what has an amount."""
+    return sorted(shown_actions(case), key=lambda action: (action.state == "done", not _amount(action)))
 
 
 def _actions(case: Case) -> str:
-    """Return "refund?, add_note × 2", where the refund waits for a decision."""
-    waiting = [entry.intent for entry in waiting_steps(case.view.state, case.row)]
-    names = Counter(f"{intent.name}?" for intent in waiting if intent.kind != "question")
-    names.update(step.name if step.state == "done" else f"{step.name} ({step.state})" for step in case.actions)
-    return cell_text(", ".join(name if count == 1 else f"{name} × {count}" for name, count in names.items()))
+    """Return "refund 900?, +2" for a refund that waits for a decision, and two other actions."""
+    actions = _ranked_actions(case)
+    texts = [_action_text(action) for action in actions[:1]]
+    if len(actions) > 1:
+        texts.append(f"+{len(actions) - 1}")
+    return cell_text(", ".join(texts))
 
 
-def case_columns(rows: Sequence[ItemTableRow], stage: str) -> list[ItemColumn]:
+def sort_value(case: Case, column: str) -> Any:
+    """Return what a case is sorted by. A secret is masked first, or the order would give it away."""
+    if column in ("key", "cost", "version", "error"):
+        return getattr(case, column)
+    if column == "age":
+        return -case.added_at
+    if column == "stage":
+        return f"{case.state} {case.stage}"
+    if column == "actions":
+        return next((float(_amount(action) or 0) for action in _ranked_actions(case)), None)
+    cell = masked_cell(_fields(case, MAX_COLUMNS).get(column), column)
+    return cell[:MAX_CELL] if isinstance(cell, str) else cell
+
+
+def case_csv_rows(cases: CaseList, keys: Sequence[str]) -> Iterator[list[Any]]:
+    """Yield the heads, and the whole values of each case. Each is read twice, since all may not fit into memory."""
+    found = dict.fromkeys(id_ for key in keys for id_ in _fields(cases[key], None, inf))
+    ids = sorted(found, key=lambda id_: id_.startswith("result."))
+    yield ["key", "state", "stage", *ids, "error", "actions", "cost", "version", "flagged", "added_at"]
+    for key in keys:
+        case = cases[key]
+        fields = _fields(case, None, inf)
+        actions = ", ".join(map(_action_text, shown_actions(case)))
+        added_at = datetime.fromtimestamp(case.added_at, UTC).isoformat(timespec="seconds")
+        cells = [key, case.state, case.stage, *(masked_cell(fields.get(id_), id_) for id_ in ids)]
+        cells += [masked_cell(case.error, ""), actions, round(case.cost, 10), case.version, case.is_flagged, added_at]
+        yield list(map(csv_cell, cells))
+
+
+def saved_cases(cases: CaseList) -> dict[str, Any]:
+    """Return the newest failed cases and the newest others for a report, each with its last result."""
+    failed = cases.page(only="failed", size=MAX_SAVED).cases
+    others = [case for case in cases.page(size=MAX_SAVED).cases if case.state != "failed"]
+    rows = [
+        {
+            "key": safe_line(case.key),
+            "state": case.state,
+            "stage": _progress(case),
+            "item": cell_text(shown_value(case)),
+            "result": cell_text(next(reversed(shown_results(case).values()), ABSENT)),
+            "failure": _failure(case),
+        }
+        for case in failed + others
+    ]
+    return {"total": len(cases), "rows": rows}
+
+
+def case_columns(rows: Sequence[ItemTableRow], stage: str, sort: str) -> list[ItemColumn]:
     """Return the columns of a page. Of the results, only those of `stage` are shown at first."""
     filled = dict.fromkeys(id_ for row in rows for id_, text in row["cells"].items() if text)
+    filled.setdefault(sort)  # its empty cells may fill the page
 
     def below(prefix: str) -> list[str]:
         return [id_ for id_ in filled if f"{id_}.".startswith(f"{prefix}.")]
 
     other_than_key = [id_ for id_ in below("value") if any(row["cells"].get(id_) != row["key"] for row in rows)]
-    shown = other_than_key[:MAX_SHOWN] + below(f"result.{stage}")[:MAX_SHOWN]
+    shown = other_than_key[:MAX_SHOWN] + below(f"result.{stage}")[:MAX_SHOWN] + [sort]
     columns = [ItemColumn(id="stage", head="stage", part="change", is_number=False, is_shown=True)]
     for id_ in below("value") + below("result"):
         head = id_.partition(".")[2] or id_

@@ -117,9 +117,11 @@ class OldItem(TypedDict):
 
 
 class QueueHead(TypedDict):
-    """What the header of a run adds for a queue."""
+    """What the header of a run adds for a queue. `today` holds until `day_ends_at`."""
 
     counts: str
+    today: str
+    day_ends_at: float
     polled_at: float | None
     warnings: list[str]
 

@@ -183,7 +183,7 @@ class ItemTable:
                 return values
             if column.startswith(f"{part}."):
                 paths = (path for value in values for path, _ in leaves(value))
-                return next((cells_at(values, path) for path in paths if _column_id(part, path) == column), None)
+                return next((cells_at(values, path) for path in paths if column_id(part, path) == column), None)
         return None
 
     def column_ids(self) -> list[str]:
@@ -254,7 +254,7 @@ class ItemTable:
             paths = [()]
         telling = [path for path in paths if not self._repeats_key(values, path)] or paths
         shown = {(), *telling[: MAX_SHOWN[part]], *changed[: MAX_SHOWN[part]]}
-        for id_, path in {_column_id(part, path): path for path in paths}.items():
+        for id_, path in {column_id(part, path): path for path in paths}.items():
             yield {
                 "id": id_,
                 "head": cell_text(field_name(path)) or part,
@@ -279,7 +279,7 @@ class ItemTable:
         results = self._values["result"] if with_old else self._items.results
         for part, values in (("item", self._items.items), ("result", results)):
             for path, cell in leaves(values[position]):
-                yield _column_id(part, path), cell
+                yield column_id(part, path), cell
 
     def _row(self, position: int, figures: ItemFigures, shown: set[str]) -> ItemTableRow:
         cells = dict(self._fields(position, with_old=True)) | _figure_texts(figures)
@@ -287,7 +287,7 @@ class ItemTable:
         texts = {id_: cell_text(cell, id_) for id_, cell in cells.items() if id_ in shown}
         before = {}
         for path, pair in self._changes_of(position).items():
-            if (id_ := _column_id("result", path)) in shown:
+            if (id_ := column_id("result", path)) in shown:
                 before[id_], texts[id_] = excerpts(*pair)
         return {
             "position": position,
@@ -331,14 +331,10 @@ class ItemTable:
     # -- a file
 
     def file_name(self, matching: Sequence[int]) -> str:
-        """Return "solve.csv", or under a filter "solve-failed-7-of-200.csv"."""
-        query, name = self._query, self._items.node
+        name = self._items.node
         if self._items.dry_run_note:
             name += "-dry-run"
-        if filters := " ".join([query.get("only", ""), query.get("tool", ""), query.get("search", "")]).strip():
-            words = re.findall(r"\w+", filters[:MAX_NAME])
-            name = "-".join([name, *words, f"{len(matching)}-of-{len(self._all)}"])
-        return f"{name}.csv"
+        return csv_name(name, self._query, len(matching), len(self._all))
 
     def csv_rows(self, matching: Sequence[int]) -> Iterator[list[Any]]:
         """Yield the heads, and the whole values of each item. Unless they were sorted, they are in the map's order."""
@@ -347,7 +343,7 @@ class ItemTable:
         records = [dict(self._fields(position)) for position in positions]
         if self._query.get("only") == "changed" and self._shows_before:
             for position, record in zip(positions, records, strict=True):
-                record.update((_column_id("before", at), cell) for at, cell in leaves(self._changed[position].before))
+                record.update((column_id("before", at), cell) for at, cell in leaves(self._changed[position].before))
         ids = list(dict.fromkeys(id_ for record in records for id_ in record))
         ids.sort(key=lambda id_: ("item", "before", "result").index(id_.partition(".")[0]))
         is_dry_run = bool(items.dry_run_note)
@@ -358,28 +354,36 @@ class ItemTable:
         yield heads
         keys = items.keys
         for position, record, own in zip(positions, records, items.figures(positions), strict=True):
-            fields = [_masked_cell(record.get(id_), id_) for id_ in ids]
+            fields = [masked_cell(record.get(id_), id_) for id_ in ids]
             cells = [keys[position], items.states[position], *fields, items.errors[position]]
             cost = None if isnan(own.cost) else round(own.cost, 10)
             cells += [_tools_text(own.actions), _tools_text(own.tools), own.calls, cost]
             if is_dry_run:
                 cells += [True, ", ".join(own.refused)]
-            yield list(map(_csv_cell, cells))
+            yield list(map(csv_cell, cells))
 
 
-def _masked_cell(value: Any, column: str) -> Any:
+def csv_name(name: str, query: ItemQuery, matching: int, total: int) -> str:
+    """Return "solve.csv", or under a filter "solve-failed-7-of-200.csv"."""
+    if filters := " ".join([query.get("only", ""), query.get("tool", ""), query.get("search", "")]).strip():
+        words = re.findall(r"\w+", filters[:MAX_NAME])
+        name = "-".join([name, *words, f"{matching}-of-{total}"])
+    return f"{name}.csv"
+
+
+def masked_cell(value: Any, column: str) -> Any:
     if value is None or is_number(value):
         return value
     return shown_text(value, column)
 
 
-def _csv_cell(value: Any) -> Any:
+def csv_cell(value: Any) -> Any:
     if value is None or isinstance(value, float):
         return value
     return encodable(whole_text(value))
 
 
-def _column_id(part: str, path: CellPath) -> str:
+def column_id(part: str, path: CellPath) -> str:
     return f"{part}.{field_name(path)}" if path else part
 
 

@@ -248,11 +248,18 @@ class DoTell(_Do):
 
 
 class DoRetry(_Do):
-    """Retry a failed node or case, or all of them."""
+    """Retry a failed node, or all of them."""
 
     act: Literal["retry"]
-    case: NotRequired[str]
     node: NotRequired[str]
+
+
+class DoCase(_Do):
+    """Retry or cancel one case of a queue."""
+
+    act: Literal["case"]
+    verb: Literal["retry", "cancel"]
+    key: str
 
 
 class DoRerun(_Do):
@@ -397,6 +404,7 @@ DoMessage = (
     | DoSteer
     | DoTell
     | DoRetry
+    | DoCase
     | DoRerun
     | DoStale
     | DoRevert

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter
 
 from ...core.base.speedups import last_answer
 from ...core.base.wording import counted
 from ...core.machine.explain.stage_progress import case_counts, describe_counts, stage_state
 from ...core.machine.explain.why import why_no_case_begins
+from ...core.machine.queues.state import QueueState
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.machine.queues.troubles import troubles
 from ...core.machine.state import RunState
+from ...core.runs.budget import DAY
 from . import wording
+from .calls import money_today
 from .item_data import QueueHead
 
 MAX_WARNING = 500  #: characters
@@ -26,11 +30,24 @@ def queue_head(state: RunState) -> QueueHead:
     if queue.changed:
         keys = counted(queue.changed, "flagged key")
         warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
+    midnight = state.at // DAY * DAY  # in UTC, as for a daily budget
+    today = [counted(_count_since(queue, midnight), "case"), money_today(state)]
     return {
         "counts": cases_line(state),
+        "today": ", ".join(filter(None, today)),
+        "day_ends_at": midnight + DAY,
         "polled_at": queue.polls.read_at,
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
+
+
+def _count_since(queue: QueueState, since: float) -> int:
+    def added_at(number: int) -> float:
+        row = queue.case(queue.key_at(number))
+        assert row is not None
+        return row.added_at
+
+    return queue.total - bisect_left(range(queue.total), since, key=added_at)
 
 
 def cases_line(state: RunState) -> str:

@@ -144,7 +144,8 @@ def _word(state: RunState, viewer: str) -> str:
 def _spent(state: RunState) -> str:
     used = state.used(state.at)
     limits = state.budget or Budget()
-    parts = [money_line(state)]
+    has_today = state.queue is not None and state.day is not None  # `queue_head` has that money
+    parts = [] if has_today else [money_line(state)]
     parts += [f"{used.nodes} of {limits.nodes} nodes started"] if limits.nodes is not None else []
     if limits.seconds is not None:
         parts.append(f"{duration(used.seconds or 0)} of {duration(limits.seconds)} used")

@@ -31,11 +31,13 @@ from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview, fitted, size_of
 from ..model import models, run_panel, tables, wording
 from ..model.calls import box_labels, money_line
+from ..model.case_table import saved_cases
 from ..model.decision import decision
 from ..model.graph import Stream
 from ..model.items import saved_items
 from ..model.messages import LabelsMessage
 from ..model.node_panel import failure_of, shown_as_data
+from ..model.queue_panel import cases_line
 from ..model.shown_diff import between
 from ..model.spans import spans_of
 from ..model.tool_calls import is_about_call
@@ -98,6 +100,7 @@ def report(
         "spans": [astuple(span) for span in spans_of(events)],
         "failures": [{"node": name, **why} for name in failed if (why := failure_of(state, name))],
         "items": [] if view is None else _items(view.in_state(state)),
+        "cases": None if view is None or state.queue is None else saved_cases(view.in_state(state).cases),
         "versions": tables.versions(state, {} if view is None else VersionScores().of(view)),
         "steps": _steps(state, diffs),
         "code": _code(state, code),
@@ -185,6 +188,8 @@ def _frames(
             continue
         messages = stream.update(state) if frames else stream.hello(state)
         head = models.header(state)._asdict() | {"word": run_panel.WORDS[state.status]}
+        if state.queue is not None:
+            head["cases"] = cases_line(state)
         if state.dry_run:
             head["dry_run"] = dry_run_note(state)
         if state.ledger.totals.calls:

@@ -2,28 +2,35 @@
 
 from __future__ import annotations
 
-from ...core.base.persistent.overlay import Overlay
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
 from ...core.machine.explain.dry_runs import dry_run_note
+from ...core.machine.queues.state import QueueState
 from ...core.machine.queues.table import queue_of
-from ...core.runs.cases import CaseRecord
 from ...runtime.publish.cases import STATES, Case, CasePage
+from ...runtime.publish.item_cells import sorted_by
 from ...runtime.publish.run_view import RunView
 from ...runtime.publish.shown_cases import shows_text
-from ..model.case_table import case_columns, case_row, opened_case
-from ..model.item_data import ItemQuery, ItemTablePage, ItemTableRow
-from ..model.item_table import PAGE
+from ..model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
+from ..model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
+from ..model.item_table import PAGE, csv_name
 from ..model.messages import ShownParts
+from .item_pages import csv_text, export_remark
 
 
 class CasePages:
     def __init__(self) -> None:
-        self._search = _CaseSearch("")
+        self._selection = _CaseSelection(_CaseQuery())
+        self._csv: ItemsCsv | None = None
         self._rows: dict[str, tuple[object, ItemTableRow]] = {}  # by key, with what each was made of
 
     def parts(self, view: RunView, stage: str, query: ItemQuery) -> ShownParts:
         """Return the table, with the results of a stage if one is given. A query for another node is ignored."""
         if query["node"] != stage:
             query = {"node": stage}
+        if (wanted := _case_query(query)) != self._selection.wanted:
+            self._selection = _CaseSelection(wanted)
         queue = queue_of(view.state)
         first = max(0, query.get("first", 0))
         found = self._page(view, query, first)
@@ -38,7 +45,7 @@ class CasePages:
             "first": first,
             "size": PAGE,
             "total": found.total,
-            "columns": case_columns(rows, stage),
+            "columns": case_columns(rows, stage, wanted.sort),
             "rows": rows,
             "states": view.cases.counts,
             "tools": {},
@@ -52,19 +59,32 @@ class CasePages:
         number, opened = query.get("opened"), None
         if number is not None and 0 <= number < queue.total:
             opened = opened_case(view.cases[queue.key_at(number)])
-        return {"item_table": table, "opened_item": opened, "items_csv": None}
+        self._csv = self._export(view, query)
+        return {"item_table": table, "opened_item": opened, "items_csv": self._csv}
 
     def _page(self, view: RunView, query: ItemQuery, first: int) -> CasePage:
-        only = query.get("only", "")
-        if only not in (*STATES, "flagged"):
-            only = ""
-        text = query.get("search", "").strip().casefold()
-        if text != self._search.text:
-            self._search = _CaseSearch(text)
-        if not text:
-            return view.cases.page(only=only, start=first, size=PAGE)
-        keys = self._search.keys(view, only)
+        wanted = self._selection.wanted
+        if not wanted.search and not wanted.sort:
+            return view.cases.page(only=wanted.only, start=first, size=PAGE)
+        keys = self._selection.keys(view, query)
         return CasePage([view.cases[key] for key in keys[first : first + PAGE]], len(keys))
+
+    def _export(self, view: RunView, query: ItemQuery) -> ItemsCsv | None:
+        number = query.get("csv", 0)
+        if not number:
+            return None
+        if self._csv is not None and self._csv["number"] == number:
+            return self._csv
+        keys = self._selection.keys(view, query)
+        if not query.get("sort"):
+            keys = keys[::-1]  # in the order of arrival, as in `to_pandas`
+        text, escaped = csv_text(case_csv_rows(view.cases, keys))
+        remark = export_remark(len(keys), escaped, "case")
+        if not text:
+            code = f'lab.queue("{view.id}").cases.to_pandas().to_csv("cases.csv")'
+            remark = f"The file is too large for this page. Choose fewer cases, or run {code}, which hides no secrets."
+        name = csv_name(view.id, query, len(keys), len(view.cases))
+        return {"number": number, "name": name, "text": text, "remark": remark}
 
     def _row(self, case: Case) -> tuple[object, ItemTableRow]:
         state = case.view.state
@@ -75,26 +95,54 @@ class CasePages:
         return made_of, case_row(case)
 
 
-class _CaseSearch:
+class _CaseQuery(NamedTuple):
+    only: str = ""
+    search: str = ""
+    sort: str = ""
+
+
+def _case_query(query: ItemQuery) -> _CaseQuery:
+    only = query.get("only", "")
+    if only not in (*STATES, "flagged"):
+        only = ""
+    return _CaseQuery(only, query.get("search", "").strip().casefold(), query.get("sort", ""))
+
+
+class _CaseSelection:
     """Goes through all cases once, and then through those that change, since a busy queue changes all the time."""
 
-    def __init__(self, text: str) -> None:
-        self.text = text
-        self._seen: Overlay[CaseRecord] | None = None
-        self._found: dict[str, CaseRecord] = {}
+    def __init__(self, wanted: _CaseQuery) -> None:
+        self.wanted = wanted
+        self._seen: QueueState | None = None
+        self._found: dict[int, Any] = {}  # what each is sorted by, by its number
 
-    def keys(self, view: RunView, only: str) -> list[str]:
-        """Return the keys that match, the newest first."""
+    def keys(self, view: RunView, query: ItemQuery) -> list[str]:
+        """Return the keys that match, in their order. Among equals, the newest comes first."""
         queue, cases = queue_of(view.state), view.cases
-        changed = list(cases) if self._seen is None else [key for key, _, _ in queue.cases.diff(self._seen)]
-        for key in changed:
-            row = queue.case(key)
-            if row is not None and shows_text(cases[key], self.text):
-                self._found[key] = row
-            else:
-                self._found.pop(key, None)
-        self._seen = queue.cases
-        rows = sorted(self._found.values(), key=lambda row: -row.number)
-        if only == "flagged":
-            return [row.key for row in rows if row.has_changed]
-        return [row.key for row in rows if only in ("", row.state)]
+        sort = self.wanted.sort
+        for number in self._changed(queue):
+            self._found.pop(number, None)
+            if number < queue.total and self._matches(case := cases[queue.key_at(number)]):
+                self._found[number] = sort_value(case, sort) if sort else None
+        self._seen = queue
+        descending = query.get("descending", False)
+        # Cases that were added together have one age, but the first of them counts as the oldest.
+        numbers = sorted(self._found, reverse=not (sort == "age" and descending))
+        cells = [self._found[number] for number in numbers]
+        order = sorted_by(cells, range(len(numbers)), descending=descending)
+        return [queue.key_at(numbers[place]) for place in order]
+
+    def _changed(self, queue: QueueState) -> Iterable[int]:
+        seen = self._seen
+        if seen is None:
+            return range(queue.total)
+        if seen.changed != queue.changed and self.wanted.only == "flagged":  # that may be an archived case
+            return range(max(seen.total, queue.total))
+        rows = (queue.case(key) for key, _, _ in queue.cases.diff(seen.cases))
+        fewer, more = sorted((seen.total, queue.total))  # the screen can also go back in time
+        return sorted({row.number for row in rows if row is not None}.union(range(fewer, more)))
+
+    def _matches(self, case: Case) -> bool:
+        only, search, _ = self.wanted
+        is_chosen = case.is_flagged if only == "flagged" else only in ("", case.state)
+        return is_chosen and (not search or shows_text(case, search))

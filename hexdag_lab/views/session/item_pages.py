@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Any
 
@@ -81,18 +81,26 @@ class ItemPages:
         if (made := self._parts["items_csv"]) is not None and made["number"] == number:
             return made
         name = table.file_name(self._matching)
-        file = io.StringIO(newline="")
-        escaped = write_csv(file, takewhile(lambda _: file.tell() <= MAX_CSV, table.csv_rows(self._matching)))
-        if file.tell() > MAX_CSV:
+        text, escaped = csv_text(table.csv_rows(self._matching))
+        if not text:
             command = f"hexdag-lab items {items.run} {items.node} --export items.csv"
             remark = f"The file is too large for this page. Run: {command}"
             return {"number": number, "name": name, "text": "", "remark": remark}
         remark = " ".join([export_remark(len(self._matching), escaped), *map(safe_line, items.notes)])
-        return {"number": number, "name": name, "text": file.getvalue(), "remark": remark}
+        return {"number": number, "name": name, "text": text, "remark": remark}
 
 
-def export_remark(items: int, escaped: int) -> str:
-    remark = f"Exported {counted(items, 'item')}."
+def csv_text(rows: Iterable[Iterable[object]]) -> tuple[str, int]:
+    """Return a file, and the number of its escaped cells. It is empty if it would be too large for a page."""
+    file = io.StringIO(newline="")
+    escaped = write_csv(file, takewhile(lambda _: file.tell() <= MAX_CSV, rows))
+    if file.tell() > MAX_CSV:
+        return "", 0
+    return file.getvalue(), escaped
+
+
+def export_remark(items: int, escaped: int, noun: str = "item") -> str:
+    remark = f"Exported {counted(items, noun)}."
     if escaped:
         remark += f" An apostrophe keeps {counted(escaped, 'cell')} from being read as a formula."
     return remark

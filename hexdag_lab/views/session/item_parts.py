@@ -22,6 +22,8 @@ from .workbench import SendToPage
 class ItemsPart(ConversationPart):
     """The items of `node`, or else of the map that it is asked for, or else of the run's first map."""
 
+    actions = (*ConversationPart.actions, "case")
+
     def __init__(self, user: UserSession, run: Run, send: SendToPage, *, node: str = "") -> None:
         super().__init__(user, run, send, warning="")
         self._node = node

@@ -102,7 +102,7 @@ class RequestsPart(_DecidingPart):
 class ConversationPart(_DecidingPart):
     """Tells the page which conversation to ask for."""
 
-    actions = ("vote_all", "answer", "rewind")
+    actions: tuple[str, ...] = ("vote_all", "answer", "rewind")
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         return {**super()._parts(screen), "conversation": self._asked.get("conversation", {})}

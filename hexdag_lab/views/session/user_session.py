@@ -338,9 +338,15 @@ def _tell(user: UserSession, run: Run, m: messages.DoTell) -> str:
     return user.act("send a message", lambda by: run.tell(str(m["agent"]), str(m["text"]), by=by, via=via))
 
 
+def _steer_case(user: UserSession, run: Run, m: messages.DoCase) -> str:
+    verb = m["verb"]
+    if not isinstance(run, Queue) or verb not in ("retry", "cancel"):
+        raise ValueError(f"{run.id} cannot be told to {verb} a case")
+    steer = run.retry if verb == "retry" else run.cancel
+    return user.act(f"{verb} a case", lambda by: steer(by=by, items=[str(m["key"])]))
+
+
 def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
-    if "case" in m and isinstance(run, Queue):
-        return user.act("retry a case", lambda by: run.retry(by=by, items=[str(m["case"])]))
     # Voters see only the old error and unchanged code.
     reason = "retry with the same code: the cause may be fixed outside it, such as a key, a server or a file"
     return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by, reason=reason))
@@ -488,7 +494,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
-    "change": _change, "tell": _tell,
+    "change": _change, "tell": _tell, "case": _steer_case,
 }  # fmt: skip
 ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md
 

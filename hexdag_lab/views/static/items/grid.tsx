@@ -30,7 +30,6 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
       })),
     ],
     getCoreRowModel: getCoreRowModel(),
-    enableSorting: !page.is_queue,
     manualSorting: true,
     onSortingChange(update) {
       const [order] = functionalUpdate(update, sorting);
@@ -132,13 +131,9 @@ function Head({ column, text, kind, empty = 0 }: HeadProps) {
   const way = column?.getIsSorted();
   return (
     <th scope="col" class={kind} aria-sort={way ? (`${way}ending` as const) : "none"}>
-      {column?.getCanSort() ? (
-        <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
-          {text}
-        </button>
-      ) : (
-        text
-      )}
+      <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
+        {text}
+      </button>
       {empty > 0 && <small> {count(empty)} empty</small>}
     </th>
   );

@@ -9,7 +9,7 @@ import { Failure } from "../workbench/parts.js";
 import { ActionOfItem, ActionSummary } from "./changed_actions.tsx";
 import { Fields } from "./fields.tsx";
 import { type Ask, Grid, nounOf, tableOf } from "./grid.tsx";
-import { RetryCase, Stages } from "./stages.tsx";
+import { CaseButtons, Stages } from "./stages.tsx";
 import { STATES, StateSign } from "./states.tsx";
 import { Toolbar } from "./toolbar.tsx";
 
@@ -107,7 +107,7 @@ function Opened({ of, page, close, acts }: OpenedProps) {
       <div data-old={of.old?.version}>
         <Fields of={of.result} />
       </div>
-      {of.case && of.state === "failed" && acts && <RetryCase of={of.case} acts={acts} />}
+      {of.case && acts && <CaseButtons of={of.case} state={of.state} acts={acts} />}
       {of.case ? (
         <Stages of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />
       ) : (

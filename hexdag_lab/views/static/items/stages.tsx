@@ -1,10 +1,11 @@
 // An opened case: its stages in order, which read as one conversation.
 
 import { Conversation } from "../conversation/conversation.tsx";
-import type { OpenedCase } from "../messages.d.ts";
+import type { DoCase, OpenedCase } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Said } from "../review/controls.tsx";
 import { useAction } from "../review/hooks.ts";
+import { Twice } from "../workbench/parts.js";
 import { Fields } from "./fields.tsx";
 import { StateSign } from "./states.tsx";
 
@@ -26,13 +27,18 @@ export function Stages({ of, run, hasSteps, shownAbove }: Props) {
   );
 }
 
-export function RetryCase({ of, acts }: { of: OpenedCase; acts: Acts }) {
+export function CaseButtons({ of, state, acts }: { of: OpenedCase; state: string; acts: Acts }) {
   const { said, send } = useAction(acts);
+  const steer = (verb: DoCase["verb"]) => void send({ act: "case", verb, key: of.key });
+  if (state === "done" || state === "cancelled") return null;
   return (
-    <div>
-      <button type="button" onClick={() => void send({ act: "retry", case: of.key })}>
-        Retry on the newest version
-      </button>
+    <div class="case-buttons">
+      {state === "failed" && (
+        <button type="button" onClick={() => steer("retry")}>
+          Retry on the newest version
+        </button>
+      )}
+      <Twice label="Cancel this case" again="Cancel it for good?" act={() => steer("cancel")} />
       <Said text={said} />
     </div>
   );

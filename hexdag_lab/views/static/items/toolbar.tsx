@@ -26,16 +26,14 @@ export function Toolbar(props: GridProps & { csv: ItemsCsv | null | undefined })
       <ToolFilter {...props} />
       <span class="ends">
         <ColumnChoice {...props} />
-        {!page.is_queue && (
-          <button
-            type="button"
-            class="link"
-            title="Download the whole values of the items that match"
-            onClick={() => ask({ csv: Date.now() })}
-          >
-            CSV
-          </button>
-        )}
+        <button
+          type="button"
+          class="link"
+          title={`Download the whole values of the ${nounOf(page)}s that match`}
+          onClick={() => ask({ csv: Date.now() })}
+        >
+          CSV
+        </button>
       </span>
       <p role="status" class="dim">
         {query.csv ? "Writing the file …" : remark || null}

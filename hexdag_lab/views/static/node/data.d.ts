@@ -85,6 +85,11 @@ export interface ItemPage {
   unreadable: string;
 }
 
+export interface SavedCasePage {
+  total: number;
+  rows: (ItemData & { stage: string })[];
+}
+
 /** The parts of a node that are sent when their tab is open. */
 export interface NodeDetails {
   code?: string;

@@ -3,7 +3,7 @@
 import { StateSign } from "../items/states.tsx";
 import { type Column, Table } from "../table/table.tsx";
 import { Failure } from "../workbench/parts.js";
-import type { ItemData, ItemPage, MapProgress } from "./data.d.ts";
+import type { ItemData, ItemPage, MapProgress, SavedCasePage } from "./data.d.ts";
 import { count } from "./pager.tsx";
 
 export function Progress({ of: { total, done, failed, summary } }: { of: MapProgress }) {
@@ -35,6 +35,25 @@ function Outcome({ result, failure }: ItemData) {
         <summary class="bad">{failure.error.split("\n")[0]}</summary>
         <Failure {...failure} />
       </details>
+    </>
+  );
+}
+
+const CASE_COLUMNS: Column<SavedCasePage["rows"][number]>[] = [
+  { head: "case", cell: ({ key }) => key },
+  { head: "stage", cell: ({ state, stage }) => <span data-case={state}>{stage}</span> },
+  { head: "value", cell: ({ item }) => item },
+  { head: "last result", cell: (row) => <Outcome {...row} /> },
+];
+
+export function SavedCases({ total, rows }: SavedCasePage) {
+  const more = total - rows.length;
+  if (total === 0) return null;
+  return (
+    <>
+      <h2>Cases</h2>
+      <Table label="Cases" columns={CASE_COLUMNS} rows={rows} look="stacks saved-items" />
+      {more > 0 && <p class="dim">and {count(more)} older: see the dashboard, or hexdag-lab cases</p>}
     </>
   );
 }

@@ -1,7 +1,7 @@
 // What views/render/report.py puts into a report.
 
 import type { DeltaMessage, GraphMessage, LabelsMessage, ListedRun, TableData } from "../messages";
-import type { ItemPage } from "../node/data.d.ts";
+import type { ItemPage, SavedCasePage } from "../node/data.d.ts";
 import type { VersionPair } from "../pages/versions.js";
 
 /** A diff or a card whose lines are in `sources`, at this index. */
@@ -17,6 +17,7 @@ export interface Frame {
   head: Pick<ListedRun, "status" | "word" | "version" | "nodes"> & {
     done: number;
     running: number;
+    cases?: string;
     spent?: string;
     dry_run?: string;
   };
@@ -43,6 +44,7 @@ export interface ReportData {
   spans: [node: string, worker: string, attempt: number, began: number, ended: number | null, how: string][];
   failures: { node: string; error: string; trace: string }[];
   items: ItemPage[];
+  cases: SavedCasePage | null;
   versions: TableData;
   steps: { number: number; pair: VersionPair | null; diff: Shared }[];
   code: string;

@@ -8,7 +8,7 @@ import { Sheet } from "../table/sheet.tsx";
 import { SideBySide } from "../pages/versions.js";
 import { STYLES } from "../styles.js";
 import { Card } from "../review/card.tsx";
-import { SavedItems } from "../node/items.tsx";
+import { SavedCases, SavedItems } from "../node/items.tsx";
 import { Preview } from "../node/preview.tsx";
 import { Empty, Failure, Lines } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
@@ -110,19 +110,21 @@ function Run({ history }) {
   const printed = lines.slice(-MOST).map((line) => line.slice(1));
   const failures = number === last ? data.failures : [];
   const maps = number === last ? data.items.filter((page) => node === null || page.node === node) : [];
+  const progress = [`${head.done} of ${head.nodes} done`, head.running > 0 && ` · ${head.running} running`];
+  const timeline = html`<h2>Timeline</h2>
+    <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />`;
   return html`<header id="head">
       <h1>${data.run}</h1>
       <span class="dim">v${head.version}</span>
       <${Status} ...${head} />
-      <span>${head.done} of ${head.nodes} done${head.running > 0 && ` · ${head.running} running`}</span>
+      <span>${head.cases ?? progress}</span>
       ${head.spent && html`<span>${head.spent}</span>`} ${head.dry_run && html`<p class="dry-run">${head.dry_run}</p>`}
     </header>
     <${Slider} frame=${frame} number=${number} last=${last} show=${show} />
     <div class="columns">
       <section>
         <${Graph} frames=${frames} isLast=${number === last} select=${select} />
-        <h2>Timeline</h2>
-        <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />
+        ${data.cases ? number === last && html`<${SavedCases} ...${data.cases} />` : timeline}
         <${Results} frames=${frames} node=${node} />
         ${maps.map((page) => html`<${SavedItems} key=${page.node} page=${page} />`)}
         <h2>Output</h2>

@@ -76,7 +76,8 @@ function Calls({ bench, parts }) {
 
 /** @param {Props} props */
 function CellItems({ bench, parts }) {
-  return html`<${ItemTable} parts=${parts} go=${bench.go.bind(bench)} />`;
+  const acts = parts.me?.name ? bench.acts.bind(bench) : undefined;
+  return html`<${ItemTable} parts=${parts} go=${bench.go.bind(bench)} acts=${acts} />`;
 }
 
 /** @param {Props} props */

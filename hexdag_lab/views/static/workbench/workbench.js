@@ -120,10 +120,11 @@ export function Header({ run, nav, me, bench }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
   const polledAt = !run.past && run.queue?.polled_at;
-  useClock(Boolean(polledAt));
+  useClock(Boolean(run.queue));
+  const today = run.queue && (run.past || now() < run.queue.day_ends_at ? run.queue.today : "0 cases"); // midnight brings no event
   const progress = run.queue ? [run.queue.counts] : [(run.nodes > 0 || !run.goal) && `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`];
   const facts = [
-    ...(run.thinking ?? []).slice(0, 2), ...progress, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
+    ...(run.thinking ?? []).slice(0, 2), ...progress, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent, today && html`<span title="Since midnight UTC">${run.past ? "that day" : "today"}: ${today}</span>`,
     run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost, polledAt && `polled ${duration(Math.max(1, now() - polledAt))} ago`,
   ].filter(Boolean);
   const may = me.name && !run.past && !run.finished;
@@ -134,7 +135,7 @@ export function Header({ run, nav, me, bench }) {
     ${run.chips.map((chip) => html`<${Chip} key=${chip.text} tone=${chip.tone} text=${chip.text} title="Find them" onClick=${() => bench.find(chip.search)} />`)}
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
     <span class="acts">${may && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
-      <${Twice} label="Cancel" again=${run.queue ? "End the queue and all its open cases?" : "Cancel the run?"} act=${() => steer("cancel")} />`}
+      <${Twice} label=${run.queue ? "End the queue" : "Cancel"} again=${run.queue ? "End the queue and all its open cases?" : "Cancel the run?"} act=${() => steer("cancel")} />`}
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
     ${said && html`<span role="status" class="bad">${said}</span>`}
