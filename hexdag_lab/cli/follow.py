@@ -200,7 +200,8 @@ class _Screen:
             texts = assignments(shlex.split(rest) or [""], "an edit, with quotes around a text,")
             proposal.vote(self._person, Choice.APPROVE, via="terminal", arguments=proposal.typed_arguments(texts))
             return
-        choice, step = WORDS[word], proposal.step
+        choice = WORDS[word]
+        step = proposal.step
         name, is_assignment, _ = rest.partition("=")
         if choice is Choice.APPROVE and is_assignment and step is not None and name.strip() in step.arguments:
             raise ValueError("a yes would run the call as it is; to correct it, type: e NAME=VALUE")

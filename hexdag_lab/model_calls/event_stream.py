@@ -40,11 +40,14 @@ def take_events(unread: bytearray) -> Iterator[Json]:
 def _read_headers(data: bytes) -> dict[str, str]:
     headers = {}
     while data:
-        name, data = data[1 : 1 + data[0]], data[1 + data[0] :]
-        kind, data = int.from_bytes(data[:1]), data[1:]
+        name = data[1 : 1 + data[0]]
+        data = data[1 + data[0] :]
+        kind = int.from_bytes(data[:1])
+        data = data[1:]
         length = _FIXED_BYTES.get(kind)
         if length is None:
-            length, data = int.from_bytes(data[:2]), data[2:]
+            length = int.from_bytes(data[:2])
+            data = data[2:]
         headers[name.decode()] = data[:length].decode(errors="replace")
         data = data[length:]
     return headers

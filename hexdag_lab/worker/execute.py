@@ -132,7 +132,8 @@ def _run_attempt(
                 ):
                     loaded, params, classes = prepare_code(loaded, task, world)
                 with imports, made_of(classes):
-                    arguments, restored = read_arguments(task, params, upstream, world), _restored(task, world)
+                    arguments = read_arguments(task, params, upstream, world)
+                    restored = _restored(task, world)
                     earlier = {} if task.each is None else earlier_outcomes(task.each, world.fetch)
                 metrics = _earlier_metrics(task, world)
                 if sampled:

@@ -239,7 +239,8 @@ def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) ->
     """Print a question, and return the ids of the others that are on its card."""
     from ...views.render import terminal, terminal_calls
 
-    console, question = screen(), state.questions[id_]
+    console = screen()
+    question = state.questions[id_]
     card = terminal_calls.doubts_card(state, question, min(console.width, terminal.WIDEST_CARD), is_full=is_full)
     console.print(card or terminal.question(state, id_, time.time(), viewer))
     return {other.id for other in with_same_cause(question, state.open_questions())}

@@ -74,7 +74,8 @@ def why_unfit(call: ProposedCall, arguments: str) -> Refused | None:
 
 
 def _refusals(call: ProposedCall, values: dict[str, Any]) -> Iterator[Refused]:
-    proposed, schemas = json.loads(call.arguments), editable_arguments(call)
+    proposed = json.loads(call.arguments)
+    schemas = editable_arguments(call)
     others = f"you can edit {', '.join(schemas)}"
     for name, value in values.items():
         if name not in proposed:

@@ -65,7 +65,8 @@ def is_only_secret(setting: AssignedSetting) -> bool:
 
 def with_secrets_of(pinned: Surroundings, now: Surroundings) -> Surroundings:
     """Return the surroundings of a version for the process that has the queue now. A key that it lacks stays."""
-    held, held_now = held_variables(pinned.environment), held_variables(now.environment)
+    held = held_variables(pinned.environment)
+    held_now = held_variables(now.environment)
     environment = {name: value for name, value in pinned.environment.items() if not _OF_THE_SESSION.fullmatch(name)}
     environment |= {name: value for name, value in now.environment.items() if held.get(name) == held_now.get(name)}
 

@@ -66,7 +66,8 @@ def _read(connection: Connection, run: str) -> tuple[Pins, int]:
 
 
 def _write(connection: Connection, run: str, pins: Pins, revision: int) -> bool:
-    key, data = store_schema.pins(run), encrypt_pins(pins, run, connection.shipping.key)
+    key = store_schema.pins(run)
+    data = encrypt_pins(pins, run, connection.shipping.key)
     if len(data) > connection.store.limits.value:
         text = f"the settings and modules of the versions of queue {run} are too large for the lab's store"
         raise Refused(text, rule="too-large", fix="install large modules as a package, or use SQLite or Redis")

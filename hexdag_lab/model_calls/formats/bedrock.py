@@ -81,7 +81,8 @@ class BedrockConverse(ApiFormat):
 
 
 def _parts_of(role: object, content: object) -> Iterable[PromptPart]:
-    said, calls = [], []
+    said = []
+    calls = []
     for block in objects_in(content):
         if result := as_object(block.get("toolResult")):
             told = result.get("content")

@@ -140,7 +140,8 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Set
 
     A value is set once, so what nodes have added to a list stays. With `keeps_environment`, so does a text that
     the module has taken from the environment of this process."""
-    state, before = _decoded(text), _applied.get(module, {})
+    state = _decoded(text)
+    before = _applied.get(module, {})
     _applied[module] = state
     undone = before.keys() - state.keys()
     literals = values_in("".join(texts_of(vars(module))), "") if undone else {}
@@ -153,7 +154,8 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Set
 
 
 def _set(module: ModuleType, path: tuple[PathStep, ...], value: Any, keeps_environment: bool) -> bool:
-    owner, old = read(module, path[:-1]), read(module, path)
+    owner = read(module, path[:-1])
+    old = read(module, path)
     if owner is MISSING or owner is None:  # an entry of a cache, or an object that is a setting as a whole
         return True
     try:

@@ -305,7 +305,9 @@ _TO_READ = {
 
 
 def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
-    person, run, about = body["person"], marked(body["run"], body.get("dry_run")), body["summary"]
+    person = body["person"]
+    run = marked(body["run"], body.get("dry_run"))
+    about = body["summary"]
     if body["type"] not in DECISIONS:
         return f"{person}: {about}", [body["reason"]]
     what = "asks" if body["kind"] == "question" else "proposes"

@@ -136,7 +136,8 @@ class RunSurroundings:
         """Give the pool the surroundings that the versions of some tasks hold, if they are a queue's."""
         if self._pool is None or run not in self._queues:
             return
-        now, given = self._latest.get(run), self._pinned.setdefault(run, {})
+        now = self._latest.get(run)
+        given = self._pinned.setdefault(run, {})
         for number in {task.version for task in tasks}:
             if number in given and given[number] == now:
                 continue

@@ -106,7 +106,8 @@ class _Decision:
         return answer
 
     async def _commit(self, lead: Lead, run: str) -> None:
-        batch, summary = self._batch, await self._store.get(store_schema.summary(run))
+        batch = self._batch
+        summary = await self._store.get(store_schema.summary(run))
         assert summary is not None
         links = {id_: await self._link(id_) for id_ in batch.events}
         last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run

@@ -62,7 +62,9 @@ class VersionActions:
     """
 
     def __init__(self, view: RunView, number: int, node: str, name: str = "") -> None:
-        self._view, self.node, self.name = view, node, name or f"v{number}"
+        self._view = view
+        self.node = node
+        self.name = name or f"v{number}"
         if node in view.version(number).dag:
             number = version_at_end(view.state, number, node)
         self._number = number

@@ -56,7 +56,8 @@ def changed_fields(before: Any, after: Any) -> dict[CellPath, tuple[str, str]]:
 
 
 def _told_apart(name: str, before: Any, after: Any) -> tuple[str, str]:
-    old, new = shown_text(before, name), shown_text(after, name)
+    old = shown_text(before, name)
+    new = shown_text(after, name)
     if old.split() != new.split():
         return old, new
     if old != new:  # only blanks differ, which a page does not show

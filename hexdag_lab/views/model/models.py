@@ -88,7 +88,8 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
     """The nodes by wave, each wave sorted."""
     head = state.version
     before = state.versions[-2].dag if head > 1 else None
-    calls, cases = totals_by_node(state), stage_counts(state)
+    calls = totals_by_node(state)
+    cases = stage_counts(state)
     found = []
     for names in state.dag.waves:
         rows = []

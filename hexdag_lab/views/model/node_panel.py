@@ -33,7 +33,8 @@ LONGEST_TRACE, LONGEST_INPUT = 6000, 300  #: characters
 def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Line]) -> dict[str, Any]:
     """Everything about a node but its code and story, which are asked for."""
     state = view.state
-    rec, spec = with_stage_states(state).nodes[name], state.dag.nodes[name]
+    rec = with_stage_states(state).nodes[name]
+    spec = state.dag.nodes[name]
     return {
         "node": name, "state": rec.state.value, "why": _why(view, name),
         "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),

@@ -36,7 +36,8 @@ class CellActions:
             return
         with_tools = (name for name, steps in before.steps.nodes.items() if steps.marked and name in state.dag)
         for name in sorted(with_tools, key=lambda name: (state.dag.level(name), name)):
-            old, new = before.nodes.get(name), state.nodes[name]
+            old = before.nodes.get(name)
+            new = state.nodes[name]
             if old is None or name in without:
                 continue
             is_waiting = new.state not in SETTLED or name in view.outdated

@@ -163,12 +163,14 @@ class NodeDisplays:
 
     def _follow_edits(self) -> None:
         """Let the latest cell show how nodes without a cell of this update act now, also if it only sets a prompt."""
-        edits, self._edits = self._edits, []
+        edits = self._edits
+        self._edits = []
         if not edits or not in_kernel():
             return
         with_nodes = [cell for _, cell in edits if cell.areas]
         shown = {name for cell in with_nodes for area in cell.areas for name in area.names}
-        before, cell = edits[0][0], edits[-1][1]
+        before = edits[0][0]
+        cell = edits[-1][1]
         area = with_nodes[-1].areas[0] if with_nodes else _Area([], self._cell_began, cell, CellActions())
         area.actions.follow_edit(before, self._graph.view, without=shown)
         if not with_nodes and area.actions.others:

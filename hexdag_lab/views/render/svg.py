@@ -41,7 +41,8 @@ def run_svg(state: RunState) -> str:
     drawn = Drawn(with_stage_states(state))
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
-    calls, cases = totals_by_node(state), stage_counts(state)
+    calls = totals_by_node(state)
+    cases = stage_counts(state)
     with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)} - cases.keys())
     bars = [_progress(state.nodes[name], calls.get(name), drawn.places[name]) for name in with_progress]
     bars += [_caption(", ".join(words), drawn.places[name], "currentColor") for name, words in cases.items()]

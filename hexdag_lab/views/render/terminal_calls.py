@@ -51,7 +51,8 @@ def calls_card(
         call = proposal.decided_call or call_of(proposal)
         arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")
         if _is_reworded(proposal):  # the difference says it all
-            row["why_person"], row["done_before"] = "", []
+            row["why_person"] = ""
+            row["done_before"] = []
         table.add_row(name, Group(arguments, *other_values(proposal), *remarks_on(row)))
     parts: list[RenderableType] = [table]
     if more := len(proposals) - len(shown):
@@ -87,7 +88,8 @@ def other_values(proposal: Proposal) -> list[Text]:
 
 
 def _differing(label: str, before: str, after: str) -> list[Text]:
-    lines, new = [], _fields(after)
+    lines = []
+    new = _fields(after)
     for name, old in _fields(before).items():
         if old != new.get(name):
             stretches = compare_words(old, new.get(name, ""))[0]

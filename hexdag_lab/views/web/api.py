@@ -184,14 +184,16 @@ def _options_for_call(asked: dict[str, Any]) -> tuple[BallotOptions, dict[str, s
     for flag in ("in_bulk", "for_all"):
         if not isinstance(asked.get(flag, False), bool):
             raise TypeError(f"{flag} must be true or false")
-    arguments, edits = asked.get("arguments"), asked.get("edits", {})
+    arguments = asked.get("arguments")
+    edits = asked.get("edits", {})
     if not isinstance(arguments, dict | None):
         raise TypeError("arguments must be an object")
     if not isinstance(edits, dict) or not all(isinstance(text, str) for text in edits.values()):
         raise TypeError("edits must be an object of strings")
     if arguments and edits:
         raise TypeError("send either arguments or edits")
-    in_bulk, for_all = asked.get("in_bulk", False), asked.get("for_all", False)
+    in_bulk = asked.get("in_bulk", False)
+    for_all = asked.get("for_all", False)
     return BallotOptions(in_bulk=in_bulk, for_all=for_all, arguments=arguments), edits
 
 

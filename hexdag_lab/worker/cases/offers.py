@@ -22,7 +22,8 @@ CASE_OVERHEAD = 400  #: bytes of a case in a row, without its key and its value
 
 def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[NewCase]:
     """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large."""
-    ids, found = ContentIds(), []
+    ids = ContentIds()
+    found = []
     for key, value in cases.items():
         try:
             kept = keep(value)
@@ -44,7 +45,8 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
         needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * len(case.value.inline or b"")
         if batch and used + needed > max_bytes:
             yield tuple(batch)
-            batch, used = [], 0
+            batch = []
+            used = 0
         batch.append(case)
         used += needed
     if batch:

@@ -337,7 +337,8 @@ class MapAttempt:
         self._progress.fail(error)
 
     def _report_of(self, pending: Pending) -> ItemReport:
-        unsaved, self._to_save_again = self._to_save_again | pending.ended, {}
+        unsaved = self._to_save_again | pending.ended
+        self._to_save_again = {}
         batch = encode_batch(self._items, unsaved) if unsaved else None
         pending.ended.update({position: unsaved[position] for position in pending.ended})  # some may not be storable
         kept, self._unreported = self._unreported, None

@@ -39,7 +39,8 @@ def name_items(source: ItemSource, ids: ContentIds, known: Collection[str], scop
     items = []
     for position, counted_id in enumerate(ids.of_items(map(builtin, source.keys))):
         key_id = counted_id.removesuffix(".0").replace(".", "-")  # two objects with equal content can both be keys
-        id_, scope = item_ids[position], scopes.get(key_id, key_id)
+        id_ = item_ids[position]
+        scope = scopes.get(key_id, key_id)
         if scope == id_:  # it was the item of a list, and only those are named by their ids
             id_ = f"{id_}.{key_id}"
         items.append(MapItem(position, source.keys[position], id_, source.values[position], scope))
@@ -56,7 +57,8 @@ def earlier_contents(outcome_ids: Collection[str], steps: EarlierSteps) -> dict[
 def find_renames(items: list[MapItem], contents: Mapping[str, str], acted: Container[str]) -> Renames:
     """Pair new keys with gone items of equal value, in their order. One of those must have acted."""
     present = {item.scope for item in items}
-    new, gone = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
+    new = defaultdict[str, list[str]](list)
+    gone = defaultdict[str, list[str]](list)
     for item in items:
         if item.is_keyed and item.scope not in contents:
             new[item.content].append(item.scope)

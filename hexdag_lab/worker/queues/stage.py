@@ -151,7 +151,8 @@ class LoadedStage:
 
     def _own_arguments(self, held: HeldCase) -> dict[str, Any]:
         """Return new copies of the arguments that depend on the case."""
-        arguments, many = {}, {}
+        arguments = {}
+        many = {}
         for own in self._stage.own:
             result = StageResult("own", held.case.value) if own.up == self._stage.source else held.results[own.up]
             if result.kind == "skipped":

@@ -224,7 +224,9 @@ class CaseWalker:
         with self._lock:
             if self._is_over or not (self._has_news or left):
                 return None
-            ends, self._ends, self._has_news = self._ends, [], False
+            ends = self._ends
+            self._ends = []
+            self._has_news = False
         asking = self._waiting_for("people")
         is_closing = self._is_closing()
         waiting = (*asking, *self._waiting_for("money")) if is_closing else asking[:-MAX_ASKING]

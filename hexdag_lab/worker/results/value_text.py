@@ -12,7 +12,8 @@ from .masks import MaskedRepr, masked_start
 
 MAX_PART = 300  #: characters of a text or an object inside a value
 
-_SHORT, _MASKED = Repr(), MaskedRepr()
+_SHORT = Repr()
+_MASKED = MaskedRepr()
 for _each in (_SHORT, _MASKED):
     _each.maxstring = _each.maxother = MAX_PART
     _each.maxlevel = 3

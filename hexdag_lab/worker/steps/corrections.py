@@ -85,7 +85,8 @@ def _evaluated(function: Callable[..., Any], annotation: Any) -> Any:
 
 def _is_plain_type(annotation: Any) -> bool:
     """Whether a schema says all about it. The controller runs no validator of the user's."""
-    origin, parts = get_origin(annotation), get_args(annotation)
+    origin = get_origin(annotation)
+    parts = get_args(annotation)
     if origin is Annotated:
         return _is_plain_type(parts[0]) and not any(hasattr(part, "func") for part in parts[1:])
     if origin is Literal:

@@ -67,7 +67,8 @@ def _has_model_path(method: str, url: str) -> bool:
 
 def _hold_back(method: str, url: str, empty_response: Callable[[], Any]) -> Any:
     """Raise the refusal. An exporter gets an empty response instead, because an error could end its thread."""
-    parts, scope = urlsplit(url), dry_scope()
+    parts = urlsplit(url)
+    scope = dry_scope()
     host = parts.netloc.rpartition("@")[2]
     if scope is not None and _is_exporter():
         scope.attempt.warn_once(f'a dry run sends no traces to {host}; to send them, start it with allow=["{host}"]')
@@ -102,7 +103,8 @@ def _hook_httpx(httpx: Any) -> None:
 
     @wraps(real_send)
     def send(client: Any, request: Any) -> Any:
-        method, url = request.method, str(request.url)
+        method = request.method
+        url = str(request.url)
         if not _is_guarded(method, url):
             return real_send(client, request)
         if _has_model_path(method, url) and ModelRequest.parse(url, {}, request.read()):
@@ -111,7 +113,8 @@ def _hook_httpx(httpx: Any) -> None:
 
     @wraps(real_send_async)
     async def send_async(client: Any, request: Any) -> Any:
-        method, url = request.method, str(request.url)
+        method = request.method
+        url = str(request.url)
         if not _is_guarded(method, url):
             return await real_send_async(client, request)
         if _has_model_path(method, url) and ModelRequest.parse(url, {}, await request.aread()):
@@ -126,7 +129,8 @@ def _hook_requests(sessions: Any) -> None:
 
     @wraps(real_send)
     def send(session: Any, request: Any, **options: Any) -> Any:
-        method, url = request.method or "", request.url
+        method = request.method or ""
+        url = request.url
         if not _is_guarded(method, url):
             return real_send(session, request, **options)
         if _has_model_path(method, url) and request.body:
@@ -140,5 +144,6 @@ def _hook_requests(sessions: Any) -> None:
 
 def _empty_response() -> Any:
     response = sys.modules["requests"].Response()
-    response.status_code, response.raw = 200, io.BytesIO(b"{}")
+    response.status_code = 200
+    response.raw = io.BytesIO(b"{}")
     return response

@@ -34,7 +34,8 @@ _OF_A_CLIENT = re.compile(r"(?i)\w*_(URL|URI|BASE|ENDPOINT|HOST|PROXY|REGION|PRO
 
 def changed_variables(old: Surroundings, now: Surroundings, code: bytes) -> list[str]:
     """Return the variables that differ, are no secrets, and may be read by some code or by its libraries."""
-    before, after = held_variables(old.environment), held_variables(now.environment)
+    before = held_variables(old.environment)
+    after = held_variables(now.environment)
 
     def is_read(name: str) -> bool:
         is_for_library = name in (*now.changed, *old.changed) and name.partition("_")[0].lower().encode() in code
@@ -50,7 +51,8 @@ def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterat
     variables = held_variables(now.environment)
     for name in changed_variables(old, now, code):
         yield _line(f"os.environ[{name!r}]", repr(variables[name]) if name in variables else _UNSET)
-    before, after = _shown_settings(old), _shown_settings(now)
+    before = _shown_settings(old)
+    after = _shown_settings(now)
     secret = {str(setting.place) for setting in (*old.assigned, *now.assigned) if is_only_secret(setting)}
     defaults = {
         str(setting.place) for setting in now.assigned if str(setting.place) not in before and _is_default(setting, old)
@@ -106,7 +108,8 @@ def module_changes(
             yield from (f"    {line}" for line in list(unified_diff(old_lines, lines, n=1, lineterm=""))[2:])
         before = module_state.values_in(file.text, old[name].state)
         for path, data in module_state.values_in(file.text, file.state).items():
-            place, value = SettingPlace(name, path), pickle.loads(data)
+            place = SettingPlace(name, path)
+            value = pickle.loads(data)
             is_assigned = any(SettingPlace(one.module, one.path[: len(path)]) == place for one in assigned)
             is_same = path in before and (before[path] == data or pickle.loads(before[path]) == value)
             # A module that had not been imported had no state to compare with.

@@ -76,7 +76,8 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
 
 def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | None:
     """A stage waits for cases, and never for the stage above it."""
-    queue, graph = queue_of(state), graph_of(state)
+    queue = queue_of(state)
+    graph = graph_of(state)
     if state.status is RunStatus.PAUSED:
         return paused(state, fixes)
     if state.status is not RunStatus.RUNNING:

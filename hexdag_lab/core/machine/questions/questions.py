@@ -93,7 +93,8 @@ def text_for(state: RunState, question: Question, viewer: str) -> str:
     entry = state.steps.entries.get(question.ask.step)
     if entry is None or _barred(state, question, viewer) is not None:
         return question.ask.text
-    name, sent = entry.intent.name, state.steps.entries.get(question.ask.sent, entry)
+    name = entry.intent.name
+    sent = state.steps.entries.get(question.ask.sent, entry)
     whole = call_text(name, sent.arguments, MAX_ARGUMENTS)
     if sent.intent.injected:
         whole = f"{whole} with {safe_line(sent.intent.injected)}"

@@ -16,7 +16,8 @@ from .record import StepEntry
 def match_by_injected(current: ScopePass, intent: StepIntent) -> StepIntent | None:
     """Return an intent with the key of its own record, or with a free one; None if it is too early to tell."""
     entries, free_key = _equal_calls(current, intent)
-    taken, untaken = [], []
+    taken = []
+    untaken = []
     for entry in entries:
         if current.owns(entry) and (entry.intent.number, entry.intent.subject) == (intent.number, intent.subject):
             return replace(intent, key=entry.key)  # it is announced once more
@@ -35,7 +36,8 @@ def match_by_injected(current: ScopePass, intent: StepIntent) -> StepIntent | No
 
 def _equal_calls(current: ScopePass, intent: StepIntent) -> tuple[list[StepEntry], str]:
     """Return the latest step under each key of this call, and the first key without one."""
-    entries, free_key = [], ""
+    entries = []
+    free_key = ""
     for number in count():
         key = step_key(intent.identity, number)
         if (entry := current.request(key) or current.tool(key)) is not None:

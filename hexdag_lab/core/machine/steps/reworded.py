@@ -27,7 +27,8 @@ def match_earlier(current: ScopePass, intent: StepIntent, left_out: list[StepEnt
     offered = _offered_to_others(current, intent)
 
     def likeness(entry: StepEntry) -> tuple[int, ...]:
-        old, new = _values(entry.arguments), _values(intent.arguments)
+        old = _values(entry.arguments)
+        new = _values(intent.arguments)
         alike = [name for name in new if name in old and is_same_but_for_prose(old[name], new[name])]
         is_free = not current.owns(entry) and entry.id not in offered
         shared_words = set(entry.arguments.split()) & set(intent.arguments.split())

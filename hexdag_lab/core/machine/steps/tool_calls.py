@@ -366,7 +366,8 @@ def _corrected(intent: StepIntent) -> dict[str, object]:
 def _has_private_input(state: RunState, node: str, place: StepPlace) -> bool:
     if place.stage:
         case = queue_of(state).cases[place.item]
-        above, records = state.versions[case.version - 1].dag.above(node), records_of(state, case.version)
+        above = state.versions[case.version - 1].dag.above(node)
+        records = records_of(state, case.version)
         return any(case.results[up].is_private if up in case.results else is_hidden(records[up]) for up in above)
     return any(is_hidden(state.nodes[name]) for name in state.dag.above(node))
 

@@ -92,7 +92,8 @@ class ConversationReader:
             result, error = self._outcome(view, key, passes.positions)
         else:
             title = f"Case {key} in {node}"
-            result, error = case.result_texts.get(node, ""), (case.error or "") if case.stage == node else ""
+            result = case.result_texts.get(node, "")
+            error = (case.error or "") if case.stage == node else ""
         return RecordedConversation(
             title=dry_runs.marked(title, self.state.dry_run),
             turns=turns,
