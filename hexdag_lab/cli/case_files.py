@@ -37,8 +37,8 @@ def read_cases(path: Path, key: Sequence[str], encoding: str | None = None) -> d
     try:
         text = _decode(path.read_bytes(), encoding)
         is_json = path.suffix.lower() in (".json", ".jsonl", ".ndjson") or text.lstrip().startswith("{")
-        found = list(_json_records(text) if is_json else _csv_records(text, key))
-        return keyed_cases([record for _, record in found], key, place=lambda position: found[position][0])
+        records = list(_json_records(text) if is_json else _csv_records(text, key))
+        return keyed_cases([record for _, record in records], key, place=lambda position: records[position][0])
     except SchemaError as error:
         raise SchemaError(f"{path}: {error}. No case was added") from None
 

@@ -325,9 +325,11 @@ class ProposalHandle(ProposalView):
         state, call = self._state, self._proposal.call
         assert call is not None
         answer = self._proposal.other or self._id
-        count = sum(one.was_done and answer in (one.id, one.other) for one in state.proposals.values())
+        count = sum(
+            proposal.was_done and answer in (proposal.id, proposal.other) for proposal in state.proposals.values()
+        )
         text = f"kept what was done for {counted(count, 'call')} of {call.name}, and for reworded ones still to come"
-        calls = filter(None, (one.call for one in state.open_proposals()))
+        calls = filter(None, (proposal.call for proposal in state.open_proposals()))
         left = sum((other.node, other.name) == (call.node, call.name) for other in calls)
         return safe_line(f"{text}; {left:,} left to decide" if left else text)
 
@@ -397,7 +399,7 @@ class ProposalHandle(ProposalView):
             most_lost=ceiling(about.get("most_lost"), "most_lost", said),
             most_cost=ceiling(about.get("most_cost"), "most_cost", said),
             in_bulk=bool(about.get("in_bulk")),
-            arguments=self._changed(about.get("arguments")),
+            arguments=self._encode_correction(about.get("arguments")),
             for_all=bool(about.get("for_all")),
         )
 
@@ -409,7 +411,7 @@ class ProposalHandle(ProposalView):
             raise takes_no_arguments(self._id)
         return {name: typed_value(call, name, text) for name, text in texts.items()}
 
-    def _changed(self, arguments: Mapping[str, Any] | None) -> str:
+    def _encode_correction(self, arguments: Mapping[str, Any] | None) -> str:
         if arguments is None:
             return ""
         if (call := self._proposal.call) is None:

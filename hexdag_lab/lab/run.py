@@ -1412,16 +1412,16 @@ class Run:
                 await_previews(run.feed)
         if isinstance(a, Run) and isinstance(b, Run):
             old, new = a.view, b.view
-            found = comparison(old, new, (a.id, b.id)).with_item_changes(item_changes(old, new))
-            return found.with_actions(old, old.state.version, new, new.state.version)
+            result = comparison(old, new, (a.id, b.id)).with_item_changes(item_changes(old, new))
+            return result.with_actions(old, old.state.version, new, new.state.version)
         if type(a) is int and type(b) is int:
             from .version_evidence import version_evidence  # it loads NumPy
 
             one, two = (self.in_state(self._in_version(self.state, number)) for number in (a, b))
-            found = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
+            result = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
             evidence, is_private = version_evidence(self._connection, self.in_state(self.state), a, b, self._scores)
-            found = with_study_scores(found, one.state, two.state).with_evidence(evidence, is_private=is_private)
-            return found.with_item_changes(item_changes_between(self.view, a, b)).with_actions(
+            result = with_study_scores(result, one.state, two.state).with_evidence(evidence, is_private=is_private)
+            return result.with_item_changes(item_changes_between(self.view, a, b)).with_actions(
                 self.view, a, self.view, b
             )
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):

@@ -421,7 +421,7 @@ class _Loaded:
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
             if found is None or (run is not None and _is_loaded_afresh(found, data)):
-                unlocked = None if run is None else partial(self._unlocked, supervise)
+                unlocked = None if run is None else partial(self._run_unlocked, supervise)
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
                     found = Loaded(*unpack(data, digest, classes, key[0], unlocked))
@@ -451,11 +451,11 @@ class _Loaded:
                     data,
                     digest,
                     scope="" if run is None else run.scope,
-                    supervise=partial(self._unlocked, operator.call),
+                    supervise=partial(self._run_unlocked, operator.call),
                 )
             )
 
-    def _unlocked(self, supervise: Supervise, setup: Callable[[], None]) -> None:
+    def _run_unlocked(self, supervise: Supervise, setup: Callable[[], None]) -> None:
         """A `setup=` that hangs must not keep other nodes from loading their code."""
         self._lock.release()
         try:

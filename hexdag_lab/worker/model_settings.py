@@ -164,8 +164,8 @@ def _to_pickle(value: Any) -> bytes:
 
 def note_secrets(name: str, value: Any) -> None:
     """Remember the keys in any library's setting, so that no error quotes them."""
-    found = secrets_in(name, [value, attributes_of(value)])
-    _assigned_secrets.update(secret for secret in found if len(secret) >= MIN_KNOWN_LENGTH)
+    secrets = secrets_in(name, [value, attributes_of(value)])
+    _assigned_secrets.update(secret for secret in secrets if len(secret) >= MIN_KNOWN_LENGTH)
 
 
 def forget_client(module: ModuleType) -> None:

@@ -25,7 +25,7 @@ def pin_first(connection: Connection, run: str, dag: Dag) -> None:
         return  # another process was first, and the start is going to be refused
     now = here()
     files = drift.files_now(files_in(codes_of(blobs_of(dag), connection.shipping.code)), now)
-    _write(connection, run, {FIRST: _pinned(now, files)}, _read(connection, run)[1])
+    _write(connection, run, {FIRST: _pin_surroundings(now, files)}, _read(connection, run)[1])
 
 
 def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> dict[str, Kept]:
@@ -37,7 +37,7 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
     while True:
         pins, revision = _read(connection, run)
         now = here(known=pins[FIRST].assigned if pins else ())
-        first = pins.get(FIRST) or _pinned(now, running)  # an imported queue has none
+        first = pins.get(FIRST) or _pin_surroundings(now, running)  # an imported queue has none
         first_files = running | module_files.loads(first.modules or b"")  # with those that later nodes have added
         pins[FIRST] = replace(first, modules=module_files.dumps(first_files))
 
@@ -50,14 +50,18 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         shown = drift.changed_variables(first, now, code)
         environment = {name: value for name, value in first.environment.items() if name not in shown}
         environment |= {name: value for name, value in now.environment.items() if name in shown}
-        pins.setdefault(pin_name(inputs), _pinned(replace(now, environment=environment), files))
+        pins.setdefault(pin_name(inputs), _pin_surroundings(replace(now, environment=environment), files))
         if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
             return inputs
 
 
-def _pinned(now: Surroundings, files: drift.ModuleSources) -> Surroundings:
+def _pin_surroundings(now: Surroundings, files: drift.ModuleSources) -> Surroundings:
     # The plain state of any other module comes with the node that first uses it.
-    assigned = [one for one in now.assigned if not one.is_own or one.needs_own_worker or one.place.module in files]
+    assigned = [
+        setting
+        for setting in now.assigned
+        if not setting.is_own or setting.needs_own_worker or setting.place.module in files
+    ]
     return replace(now, assigned=tuple(assigned), modules=module_files.dumps(files), defaults=drift.library_defaults())
 
 

@@ -114,11 +114,11 @@ def refresh(
 
 def _started_anyway(state: RunState, dag: Dag, change: Changeset) -> set[str]:
     """Return the nodes that the lab starts again: also unfinished ones below a rerun, and edited ones that wait."""
-    made = plan(state.dag, dag, change, state.nodes.get, state.cleanups)
+    change_plan = plan(state.dag, dag, change, state.nodes.get, state.cleanups)
     steps = state.steps
     waiting = {*steps.parked, *steps.given_up, *(steps.entries[id_].node for id_ in steps.waits)}
     edited = {name for name in change.changed if change.nodes[name].old != change.nodes[name].after}
-    return {*made.restart, *made.rerun, *(edited & waiting)}
+    return {*change_plan.restart, *change_plan.rerun, *(edited & waiting)}
 
 
 def _around(dag: Dag, names: Set[str]) -> set[str]:

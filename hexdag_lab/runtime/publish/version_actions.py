@@ -162,11 +162,11 @@ class VersionActions:
 
     @cached_property
     def _steps_by_scope(self) -> dict[str, list[StepEntry]]:
-        found = defaultdict(list)
+        by_scope = defaultdict(list)
         own = (entry for entry in self._state.steps.entries.values() if entry.node == self.node)
         for entry in sorted(own, key=lambda entry: entry.seq):
-            found[entry.intent.place.scope].append(entry)
-        return found
+            by_scope[entry.intent.place.scope].append(entry)
+        return by_scope
 
     def _actions_in(self, scope: str, fences: range) -> ItemActions:
         steps = [step for step in self._steps_by_scope.get(scope, ()) if step.pass_id[0] in fences]

@@ -25,7 +25,7 @@ def argument_data(arguments: str, *, before: str = "", editable: Collection[str]
         return None
     new = json.loads(arguments)
     old = json.loads(before or arguments)
-    found = []
+    rows = []
     for name in new | old:
         text = _text_of(new, name)
         data = ArgumentData(name=visible(name), text=text, is_number=type(new.get(name)) in (int, float))
@@ -33,8 +33,8 @@ def argument_data(arguments: str, *, before: str = "", editable: Collection[str]
             data["before"] = _text_of(old, name)
         if name in editable:
             data["draft"] = _draft_of(new[name])
-        found.append(data)
-    return found
+        rows.append(data)
+    return rows
 
 
 def _text_of(arguments: dict[str, Any], name: str) -> str:

@@ -241,9 +241,9 @@ def added(proposal: Proposal) -> ParameterTable | None:
 
 def decided(state: RunState, most: int) -> list[Proposal]:
     """The latest decided proposals, the last one first."""
-    found = [p for p in state.proposals.values() if p.terminal]
-    found = [p for p in found if p.state is not ProposalState.SUPERSEDED or p.was_done]
-    return latest_of(found, most)
+    ended = [p for p in state.proposals.values() if p.terminal]
+    ended = [p for p in ended if p.state is not ProposalState.SUPERSEDED or p.was_done]
+    return latest_of(ended, most)
 
 
 def latest_of(proposals: Sequence[Proposal], most: int) -> list[Proposal]:

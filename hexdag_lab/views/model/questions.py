@@ -80,7 +80,7 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
     for step, request in state.steps.waits.items():
         waiting.setdefault(request, []).append(state.steps.entries[step])
     label = marked(state.run, state.dry_run)
-    found = []
+    cards = []
     for question in state.open_questions():
         card = question_card(state, question, viewer)
         sent = state.steps.entries.get(question.ask.sent)
@@ -90,8 +90,8 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         if question.ask.cause and doubt["calls"]:
             key = f"{state.run} {question.node} {question.ask.cause} {card.options}"
         barred = "" if card.may_answer else why
-        found.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred, "run_label": label})
-    return found
+        cards.append(card._asdict() | doubt | {"card": key, "at": question.at, "barred": barred, "run_label": label})
+    return cards
 
 
 def _doubt_data(question: Question, steps: list[StepEntry], *, may_read: bool) -> dict[str, Any]:

@@ -93,7 +93,7 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
     rows = []
     room = MAX_CARD_TEXT
     listed = list(proposals)
-    if len(listed) > FIRST_ROWS or sum(len(call_of(one).arguments) for one in listed) > room:
+    if len(listed) > FIRST_ROWS or sum(len(call_of(request).arguments) for request in listed) > room:
         listed.sort(key=lambda proposal: viewer in proposal.cast())
     for proposal in listed[:MAX_ROWS]:
         room -= len(call_of(proposal).arguments)
@@ -108,7 +108,11 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         "rows": rows,
         "more": len(proposals) - len(rows),
         "trust": trust_line(state, proposals),
-        "reworded": [one.id for one in proposals if _is_reworded(one) and why_not_for_all(state, one, viewer) is None],
+        "reworded": [
+            request.id
+            for request in proposals
+            if _is_reworded(request) and why_not_for_all(state, request, viewer) is None
+        ],
     }
 
 

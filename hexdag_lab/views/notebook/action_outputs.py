@@ -52,9 +52,9 @@ class CellActions:
             return self._bundle
         for name in due:
             self._compared[name] = view.state.nodes[name], _compare(view, name)
-        found = (self._compared[name][1] for name in names if name in self._compared)
+        comparisons = (self._compared[name][1] for name in names if name in self._compared)
         self._bundle = None
-        if shown := list(filter(None, found)):
+        if shown := list(filter(None, comparisons)):
             self._bundle = Bundle({"text/plain": "\n".join(map(_line, shown)), "text/html": actions_html(shown)})
         return self._bundle
 

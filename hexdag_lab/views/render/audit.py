@@ -28,13 +28,13 @@ def as_text(report: Any) -> Group:
         lines += [diff(change.diff.removesuffix("\n").split("\n"), None), Text()]
     for id_ in dict.fromkeys(vote.proposal for vote in report.votes):
         lines += [Text(_outcome(report, id_), "bold"), _votes(vote for vote in report.votes if vote.proposal == id_)]
-        lines += [_corrected(argument) for argument in report.corrections if argument.proposal == id_]
+        lines += [_correction_text(argument) for argument in report.corrections if argument.proposal == id_]
     lines += [Text(f"row {seq}: {clean(text, 500)}", "bold red") for seq, text in report.findings]
     lines += [Text(f"note: {clean(text, 500)}", "dim") for text in report.notes]
     return Group(*lines, Text(_verdict(report), "bold"))
 
 
-def _corrected(argument: Any) -> Text:
+def _correction_text(argument: Any) -> Text:
     text = f"{argument.by} corrected {argument.name}"
     if not argument.is_private:
         text = f"{text}: {argument.proposed!r} → {argument.approved!r}"

@@ -32,14 +32,14 @@ _TINTS = {"added": "#1a9c5b40", "dropped": "#e5483a38", "changed": "#e69f0040", 
 
 
 def actions_html(nodes: Iterable[ChangedActions]) -> str:
-    return _framed(map(_actions, nodes))
+    return _frame_sections(map(_actions, nodes))
 
 
 def comparison_html(found: Comparison) -> str:
-    return _framed(_sections(found))
+    return _frame_sections(_sections(found))
 
 
-def _framed(sections: Iterable[str]) -> str:
+def _frame_sections(sections: Iterable[str]) -> str:
     body = "".join(f"<div>{section}</div>" for section in sections if section)
     return f'{_STYLE}<div class="hexdag-changes {NO_MATH}">{body}</div>'
 
@@ -50,9 +50,9 @@ def _sections(found: Comparison) -> Iterator[str]:
     for changes in found.action_changes.values():
         yield _actions(changed_actions(changes))
     if found.shown_evidence is not None:
-        yield _preformatted("\n".join(found.shown_evidence.lines(with_texts=True)))
+        yield _code_block("\n".join(found.shown_evidence.lines(with_texts=True)))
     for head, values in (("metric", found.metrics), ("parameter", found.settings)):
-        rows = ([_text(one.node), _text(one.name), _value(one)] for one in values)
+        rows = ([_text(entry.node), _text(entry.name), _value(entry)] for entry in values)
         yield _table(["node", head, sides], rows)
     maps = ChangedItemLists().of(found.item_changes)
     for items in maps:
@@ -61,7 +61,7 @@ def _sections(found: Comparison) -> Iterator[str]:
     told.update(items["node"] for items in maps if any(row["fields"] for row in items["rows"]))
     previews = ((node, *pair) for node, pair in found.previews.items() if node not in told)
     yield _table(["result of", sides], ([_text(node), _words(old.text, new.text)] for node, old, new in previews))
-    yield _preformatted(str(found.graph))
+    yield _code_block(str(found.graph))
 
 
 def _value(change: Change) -> str:
@@ -133,7 +133,7 @@ def _fold(title: str, html: str, *, is_open: bool = False) -> str:
     return f"<details{' open' if is_open else ''}><summary>{_text(title)}</summary>{box}</details>"
 
 
-def _preformatted(text: str) -> str:
+def _code_block(text: str) -> str:
     return text and f'<pre style="margin:0;white-space:pre-wrap">{_text(text)}</pre>'
 
 

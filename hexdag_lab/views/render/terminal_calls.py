@@ -39,7 +39,7 @@ def calls_card(
     state: RunState, proposals: Sequence[Proposal], width: int, viewer: str, *, is_full: bool = False
 ) -> Panel:
     """Return one card for a node's calls of a tool."""
-    most = MAX_DIFFERING_ROWS if any(call_of(one).earlier for one in proposals) else MAX_ROWS
+    most = MAX_DIFFERING_ROWS if any(call_of(request).earlier for request in proposals) else MAX_ROWS
     listed = sorted(proposals, key=_is_reworded)  # those that one answer cannot settle come first
     shown = listed if is_full else listed[:most]
     table = Table.grid(padding=(0, 2, 0, 0))
@@ -119,7 +119,7 @@ def vote_commands(state: RunState, proposals: Sequence[Proposal]) -> str:
     lines = []
     if reworded := next(filter(_is_reworded, proposals), None):
         lines.append(f"hexdag-lab vote {reworded.id} '{WAS_DONE}' --all")
-    if any(call_of(one).earlier and not _is_reworded(one) for one in proposals):
+    if any(call_of(request).earlier and not _is_reworded(request) for request in proposals):
         lines.append(f"hexdag-lab vote {ids} '{WAS_DONE}'")
     lines.append(f"hexdag-lab vote {ids} approve|reject|request_changes --reason TEXT")
     refusals = [why_not_editable(state, proposals[0], voter) for voter in state.seats]  # any may vote here, with --by

@@ -77,17 +77,17 @@ def keyed_cases(
         place: Names the case at a position, for errors.
     """
     fields = _key_fields(key)
-    found: dict[str, Any] = {}
+    by_key: dict[str, Any] = {}
     for position, (given, value) in enumerate(_entries(cases, fields)):
         try:
             text = case_key(tuple(_field(value, name) for name in fields) if fields else given)
         except SchemaError as error:
             raise SchemaError(f"{place(position)}: {error}") from None
-        if text in found:
-            both = f"{place(list(found).index(text))} and {place(position)} have the same key, {text!r}"
+        if text in by_key:
+            both = f"{place(list(by_key).index(text))} and {place(position)} have the same key, {text!r}"
             raise SchemaError(f"{both}; drop one of them, or add a second field to the key, such as the message's id")
-        found[text] = value
-    return found
+        by_key[text] = value
+    return by_key
 
 
 def _key_fields(key: object) -> tuple[str, ...]:

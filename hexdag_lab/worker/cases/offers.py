@@ -23,7 +23,7 @@ CASE_OVERHEAD = 400  #: bytes of a case in a row, without its key and its value
 def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[NewCase]:
     """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large."""
     ids = ContentIds()
-    found = []
+    offers = []
     for key, value in cases.items():
         try:
             kept = keep(value)
@@ -33,8 +33,8 @@ def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[New
             problem = f"case {key!r} has {size(kept.size)}, and the limit is {size(MAX_CASE)}"
             raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
         digest = ids.of(value)
-        found.append(NewCase(key, kept, "" if digest.startswith(UNSTABLE) else digest))
-    return found
+        offers.append(NewCase(key, kept, "" if digest.startswith(UNSTABLE) else digest))
+    return offers
 
 
 def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase, ...]]:

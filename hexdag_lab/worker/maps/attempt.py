@@ -111,7 +111,7 @@ class MapAttempt:
         steps = task.steps or EarlierSteps()
         old = OldRecords(task.each, world.fetch)
         contents = earlier_contents([*old.outcome_ids, *earlier], steps)
-        self._scope, self._items = self._identified(others, contents, steps)
+        self._scope, self._items = self._identify_items(others, contents, steps)
         if task.each.only is not None:  # they keep the keys and ids that they have in the whole list
             chosen = self._source.positions_of(task.each.only)
             self._source = self._source.at(chosen)
@@ -156,7 +156,7 @@ class MapAttempt:
             world=world,
         )
 
-    def _identified(
+    def _identify_items(
         self, others: Mapping[str, Any], known: Mapping[str, str], steps: EarlierSteps
     ) -> tuple[str, list[MapItem]]:
         """Return the scope of the items, and the items."""

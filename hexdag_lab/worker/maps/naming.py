@@ -65,16 +65,16 @@ def find_renames(items: list[MapItem], contents: Mapping[str, str], acted: Conta
     for scope, content in contents.items():
         if scope not in present and content in new:
             gone[content].append(scope)
-    found = Renames([scope for scopes in gone.values() for scope in scopes if scope in acted], {})
-    if not found.gone:
-        return found
+    renames = Renames([scope for scopes in gone.values() for scope in scopes if scope in acted], {})
+    if not renames.gone:
+        return renames
     for content, scopes in gone.items():
         actors_first = sorted(scopes, key=lambda scope: scope not in acted)
         chosen = set(actors_first[: len(new[content])])
         partners = (scope for scope in scopes if scope in chosen)
         for scope in new[content]:
-            found.pairs[scope] = next(partners, "")
-    return found
+            renames.pairs[scope] = next(partners, "")
+    return renames
 
 
 def find_gone(items: list[MapItem], finished: Container[str], acted: frozenset[str]) -> tuple[str, ...]:

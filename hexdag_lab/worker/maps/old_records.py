@@ -31,9 +31,9 @@ class OldRecords:
 
     def outcomes(self, items: list[MapItem], saved: Mapping[str, ItemOutcome]) -> dict[int, ItemOutcome]:
         """Return the old outcomes of the items that had the same key and value, by position."""
-        found: dict[int, ItemOutcome] = {}
+        by_index: dict[int, ItemOutcome] = {}
         if not (self._ids or self._keys):
-            return found
+            return by_index
         counts = Counter[str]()
         for item in items:
             id_ = self._ids.get(item.scope, "")
@@ -42,5 +42,5 @@ class OldRecords:
                 counts[item.content] += 1
             has_run_since = item.outcome_id in saved or item.outcome_id in self._rerun
             if item.is_keyed and id_ in saved and id_.startswith(item.content) and not has_run_since:
-                found[item.position] = saved[id_]
-        return found
+                by_index[item.position] = saved[id_]
+        return by_index

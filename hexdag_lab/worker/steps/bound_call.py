@@ -160,8 +160,8 @@ class BoundCall:
         return values
 
     def injections(self) -> list[Injection]:
-        found = (Injection(name, self._parameters.get(name), value) for name, value in self._flat().items())
-        return [each for each in found if is_injected(each.parameter, each.value)]
+        candidates = (Injection(name, self._parameters.get(name), value) for name, value in self._flat().items())
+        return [each for each in candidates if is_injected(each.parameter, each.value)]
 
     def own_arguments(self) -> dict[str, Any]:
         """Return the arguments that are not injected."""

@@ -48,7 +48,7 @@ def _is_plain(value: Any, shown: Any) -> bool:
 def _schema_of(function: Callable[..., Any], parameter: inspect.Parameter | None, value: Any) -> dict[str, Any] | None:
     if parameter is None:
         return _schema_like(value)
-    annotation = _evaluated(function, parameter.annotation)
+    annotation = _evaluate_annotation(function, parameter.annotation)
     if annotation in _UNDECLARED:
         return _schema_like(value)
     if type(parameter.default).__name__ == "FieldInfo":  # amount: int = Field(le=1000)
@@ -72,7 +72,7 @@ def _schema_like(value: Any) -> dict[str, Any]:
     return {"type": "number" if type(value) is int else _JSON_TYPES[type(value)]}
 
 
-def _evaluated(function: Callable[..., Any], annotation: Any) -> Any:
+def _evaluate_annotation(function: Callable[..., Any], annotation: Any) -> Any:
     if not isinstance(annotation, str):
         return annotation
     # A pickled function has only the globals that its code reads.
@@ -100,7 +100,7 @@ def may_take_note(call: BoundCall) -> bool:
     """Whether a tool's result can tell a model of a correction, as far as its annotation says."""
     if call.add_text is not None:
         return not any(name in str(call.return_annotation) for name in _ORDERS_TO_FRAMEWORK)
-    declared = _evaluated(call.function, call.return_annotation)
+    declared = _evaluate_annotation(call.function, call.return_annotation)
     kinds = get_args(declared) if get_origin(declared) in _UNIONS else (declared,)
     return all((get_origin(kind) or kind) in (*_UNDECLARED, str, dict, None, NoneType) for kind in kinds)
 

@@ -88,7 +88,7 @@ def _mark_this_process(file: str) -> None:
 # -- new processes
 
 
-def _marked(environment: Any) -> Any:
+def _mark_environment(environment: Any) -> Any:
     """Return the environment for a child. None stands for that of this process."""
     file = file_for_child()
     if not file:
@@ -103,9 +103,9 @@ def _hook_subprocess() -> None:
     @wraps(start)
     def start_marked(*args: Any, **kwargs: Any) -> None:
         if len(args) > _ENV_POSITION:
-            args = (*args[:_ENV_POSITION], _marked(args[_ENV_POSITION]), *args[_ENV_POSITION + 1 :])
+            args = (*args[:_ENV_POSITION], _mark_environment(args[_ENV_POSITION]), *args[_ENV_POSITION + 1 :])
         else:
-            kwargs["env"] = _marked(kwargs.get("env"))
+            kwargs["env"] = _mark_environment(kwargs.get("env"))
         start(*args, **kwargs)
 
     subprocess.Popen.__init__ = start_marked  # type: ignore[method-assign]
@@ -121,7 +121,7 @@ def _hook_posix() -> None:
         return system(command)
 
     def spawn_marked(spawn: Callable[..., int], path: Any, argv: Any, env: Any, /, **options: Any) -> int:
-        return spawn(path, argv, _marked(env), **options)
+        return spawn(path, argv, _mark_environment(env), **options)
 
     def before_fork() -> None:
         _forking.file = file_for_child()

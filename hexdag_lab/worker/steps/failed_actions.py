@@ -72,10 +72,10 @@ def _why_by_writes(writes: Sequence[SentRequest]) -> str:
 
 def _status_of(error: BaseException) -> int:
     response = getattr(error, "response", None)
-    found = [getattr(holder, name, None) for holder in (error, response) for name in _STATUS_ATTRIBUTES]
+    statuses = [getattr(holder, name, None) for holder in (error, response) for name in _STATUS_ATTRIBUTES]
     if isinstance(response, dict):  # boto3
-        found.append(response.get("ResponseMetadata", {}).get("HTTPStatusCode"))
-    return next((int(each) for each in found if isinstance(each, int)), 0)
+        statuses.append(response.get("ResponseMetadata", {}).get("HTTPStatusCode"))
+    return next((int(each) for each in statuses if isinstance(each, int)), 0)
 
 
 def _errors_behind(error: BaseException | None, depth: int = 0) -> Iterator[BaseException]:

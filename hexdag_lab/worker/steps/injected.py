@@ -83,7 +83,7 @@ def read_injected(injections: list[Injection], secrets: list[str]) -> InjectedDa
     fields = list(_fields(masked, ()))
     lasting = [(path, value) for path, value in fields if not _may_change(path, value)]
     return InjectedData(
-        text=json.dumps(_shortened(masked), ensure_ascii=False),
+        text=json.dumps(_shorten(masked), ensure_ascii=False),
         ids=tuple(digest_of(field)[:FIELD_ID_LENGTH] for field in fields),
         subject=digest_of(sorted(lasting, key=repr)),
         names=frozenset((path, value) for path, value in lasting if isinstance(value, str) and value),
@@ -134,11 +134,11 @@ def _may_change(path: InjectedPath, value: Any) -> bool:
     return is_in_log or bool(_CHANGING_NAME.search(str(path[-1])) or _TIMESTAMP.fullmatch(str(value)))
 
 
-def _shortened(value: Any) -> Any:
+def _shorten(value: Any) -> Any:
     if isinstance(value, dict):
-        return {name: _shortened(part) for name, part in value.items()}
+        return {name: _shorten(part) for name, part in value.items()}
     if isinstance(value, list):
-        return [_shortened(part) for part in value]
+        return [_shorten(part) for part in value]
     return shortened(value, MAX_TEXT) if isinstance(value, str) else value
 
 

@@ -24,8 +24,8 @@ def context_notices() -> Iterator[RunNotice]:
             continue
         with suppress(RuntimeError):  # another thread changes the value at this moment
             parts = parts_of(ObjectPart("", variable.name, value), _is_entered, MAX_PARTS)
-            if found := next(filter(_names_model_or_server, parts), None):
-                yield _notice(variable.name, found)
+            if model := next(filter(_names_model_or_server, parts), None):
+                yield _notice(variable.name, model)
 
 
 def _is_entered(part: ObjectPart) -> bool:

@@ -63,7 +63,11 @@ def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterat
 
 
 def _shown_settings(surroundings: Surroundings) -> dict[str, str]:
-    shown = {str(one.place): one.shown for one in surroundings.assigned if one.data and one.needs_own_worker}
+    shown = {
+        str(setting.place): setting.shown
+        for setting in surroundings.assigned
+        if setting.data and setting.needs_own_worker
+    }
     for library, values in surroundings.settings.items():
         for name, data in values.items():
             if data and library != "matplotlib" and not name.startswith("display.") and not is_secret_name(name):
@@ -104,13 +108,13 @@ def module_changes(
             continue
         if file.text != old[name].text:
             yield f"the module {name} was edited ({_digest(file.text.encode())}):"
-            old_lines, lines = (masked_code(one.text).splitlines() for one in (old[name], file))
+            old_lines, lines = (masked_code(side.text).splitlines() for side in (old[name], file))
             yield from (f"    {line}" for line in list(unified_diff(old_lines, lines, n=1, lineterm=""))[2:])
         before = module_state.values_in(file.text, old[name].state)
         for path, data in module_state.values_in(file.text, file.state).items():
             place = SettingPlace(name, path)
             value = pickle.loads(data)
-            is_assigned = any(SettingPlace(one.module, one.path[: len(path)]) == place for one in assigned)
+            is_assigned = any(SettingPlace(side.module, side.path[: len(path)]) == place for side in assigned)
             is_same = path in before and (before[path] == data or pickle.loads(before[path]) == value)
             # A module that had not been imported had no state to compare with.
             if not is_same and (is_assigned or (path in before and not only_assigned)):
@@ -129,11 +133,13 @@ def _digest(data: bytes) -> str:
 
 def files_now(files: ModuleSources, now: Surroundings) -> dict[str, ModuleFile]:
     """Return some modules as this process has them. One that it has not imported keeps its state."""
-    found = module_files.with_state(module_files.collect(files, {}), lambda: [one.place for one in now.assigned])
+    collected = module_files.with_state(
+        module_files.collect(files, {}), lambda: [setting.place for setting in now.assigned]
+    )
     for name, file in files.items():
-        if name not in found or (name not in sys.modules and found[name].text == file.text):
-            found[name] = file
-    return dict(sorted(found.items()))
+        if name not in collected or (name not in sys.modules and collected[name].text == file.text):
+            collected[name] = file
+    return dict(sorted(collected.items()))
 
 
 def searchable(codes: Iterable[bytes], files: ModuleSources) -> bytes:

@@ -70,7 +70,7 @@ def fit_of(pinned: Surroundings, codes: Iterable[bytes]) -> ProcessFit:
     """Compare this process with the surroundings of a version."""
     now = here(of_main_thread=False, known=pinned.assigned)
     files = module_files.loads(pinned.modules or b"")
-    changes = list(drift.process_changes(_shared(pinned), _shared(now), drift.searchable(codes, files)))
+    changes = list(drift.process_changes(_shared_part(pinned), _shared_part(now), drift.searchable(codes, files)))
     if changes:
         return ProcessFit(
             f"the inline pool shares its settings with this program, where {first_few(changes, MOST_NAMES)}, unlike "
@@ -86,5 +86,7 @@ def _threadless(surroundings: Surroundings) -> Surroundings:
     return replace(surroundings, settings={**surroundings.settings, "sklearn": {}})
 
 
-def _shared(surroundings: Surroundings) -> Surroundings:
-    return replace(_threadless(surroundings), assigned=tuple(one for one in surroundings.assigned if not one.is_own))
+def _shared_part(surroundings: Surroundings) -> Surroundings:
+    return replace(
+        _threadless(surroundings), assigned=tuple(setting for setting in surroundings.assigned if not setting.is_own)
+    )

@@ -204,11 +204,13 @@ def _add_inputs(differ: Differ, old: Mapping[str, Kept], new: Mapping[str, Kept 
         was = old.get(name)
         if was is not None and kept is not None and was.sha256 == kept.sha256:
             continue
-        if name == SETTINGS and values and all(one is None or is_json(one) for one in (was, kept)):
-            before, after = (str(json.loads(one.inline)) if one and one.inline else "" for one in (was, kept))
+        if name == SETTINGS and values and all(value is None or is_json(value) for value in (was, kept)):
+            before, after = (str(json.loads(value.inline)) if value and value.inline else "" for value in (was, kept))
             differ.section("settings", before, after)
             continue
-        texts = [f"inputs[{quoted(name)}] = {value_text(name, one, values)}" if one else "" for one in (was, kept)]
+        texts = [
+            f"inputs[{quoted(name)}] = {value_text(name, value, values)}" if value else "" for value in (was, kept)
+        ]
         differ.section(f"inputs/{name}", texts[0], texts[1] + "  # changed" * (texts[0] == texts[1]))
         if kept is not None and not is_json(kept):
             differ.unseen.append(f"the new value of the input {name} cannot be shown")

@@ -50,15 +50,15 @@ def dry_run_note(state: RunState, node: str = "") -> str:
 
 def _refused_requests(state: RunState, nodes: Collection[str]) -> list[str]:
     """Return those of the latest passes. Code may have caught the error, and then nothing else tells of it."""
-    found = []
+    refusals = []
     for entry in state.steps.entries.values() if nodes else ():
         if entry.intent.kind != "refused" or entry.node not in nodes:
             continue
         rec = state.nodes[entry.node]
         is_latest = entry.pass_id == state.steps.scope(entry.node, entry.intent.place.scope).pass_id
         if is_latest and entry.pass_id[0] >= (rec.items.since or rec.fence):
-            found.append(entry.intent.name)
-    return found
+            refusals.append(entry.intent.name)
+    return refusals
 
 
 def inputs_digest(inputs: Mapping[str, Kept]) -> str:

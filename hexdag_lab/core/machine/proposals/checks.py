@@ -38,10 +38,10 @@ def examine(
 
     `seed` is that of the estimate; `voted`: the proposal, if it has been voted on and is checked again."""
     assert rebased.target is not None
-    made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
+    change_plan = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
     checks = [Check("acyclic", True, "no cycle")]
-    checks += [Check(r.rule, False, r.message, r.node, r.fix) for r in made.refusals]
-    if not made.refusals:
+    checks += [Check(r.rule, False, r.message, r.node, r.fix) for r in change_plan.refusals]
+    if not change_plan.refusals:
         checks.append(Check("frozen", True, "touches nothing that runs or has finished, or says so"))
     checks += _unbound(state, rebased)
     checks += _capabilities(state, rebased)
@@ -49,13 +49,15 @@ def examine(
     if state.queue is not None:
         checks += _of_queue(state, rebased)
         stages = {*graph_of(state).stages, *split_graph(rebased.target, state.queue.terms.source).stages}
-        start, cancel = (tuple(name for name in names if name not in stages) for names in (made.start, made.cancel))
-        made = replace(made, start=start, cancel=cancel)  # a change neither starts nor ends a case
+        start, cancel = (
+            tuple(name for name in names if name not in stages) for names in (change_plan.start, change_plan.cancel)
+        )
+        change_plan = replace(change_plan, start=start, cancel=cancel)  # a change neither starts nor ends a case
     if voted is None:
-        effect = effect_of(state, rebased, made, seed, at)
+        effect = effect_of(state, rebased, change_plan, seed, at)
     else:
-        effect = effect_now(state, rebased, made, voted, at)
-    return effect, (*checks, *_budget(state, rebased, made, effect, at, voted is None))
+        effect = effect_now(state, rebased, change_plan, voted, at)
+    return effect, (*checks, *_budget(state, rebased, change_plan, effect, at, voted is None))
 
 
 def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:

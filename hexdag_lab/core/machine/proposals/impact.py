@@ -49,19 +49,19 @@ def effect_now(state: RunState, rebased: Changeset, made: Plan, proposal: Propos
     assert proposal.effect is not None
     assert proposal.electorate is not None
     voted = proposal.effect
-    found = replace(
+    current_effect = replace(
         voted, start=made.start, restart=made.restart, cancel=made.cancel, rerun=made.rerun, losses=made.losses
     )
-    same = found == voted and state.measured < proposal.electorate.opened_at
-    found = replace(found, lost=lost(state, made, at), cost=_cost(state, rebased, made))
-    found = replace(found, not_undone=actions_not_undone(state, rebased))
+    same = current_effect == voted and state.measured < proposal.electorate.opened_at
+    current_effect = replace(current_effect, lost=lost(state, made, at), cost=_cost(state, rebased, made))
+    current_effect = replace(current_effect, not_undone=actions_not_undone(state, rebased))
     if voted.estimate is None or same:
-        return found  # nothing that the estimate rests on has changed
+        return current_effect  # nothing that the estimate rests on has changed
     gained, _ = gains(state, rebased, made)
     # A node that has begun since the vote runs once more. That counts as lost work, and not a second time here.
     shown = voted.verbs()
     gained = [spec for spec in gained if spec.name in shown]
-    return replace(found, estimate=_again(state, rebased, gained, proposal.id, voted.estimate))
+    return replace(current_effect, estimate=_again(state, rebased, gained, proposal.id, voted.estimate))
 
 
 def _again(state: RunState, rebased: Changeset, gained: list[NodeSpec], seed: str, voted: Estimate) -> Estimate:

@@ -40,10 +40,10 @@ def take_cases(step: Step, m: ms.Succeeded) -> None:
     """They share a commit with the source's result, so a poll never ends without its cases."""
     if is_source(step.state, m.node) and step.current(m) is not None:
         for batch in m.cases:
-            add_cases(step, [_signed(step, case) for case in batch], by=m.node)
+            add_cases(step, [_sign_case(step, case) for case in batch], by=m.node)
 
 
-def _signed(step: Step, case: NewCase) -> NewCase:
+def _sign_case(step: Step, case: NewCase) -> NewCase:
     known = queue_of(step.state).case(case.key)
     if known is not None and known.digest == case.digest:  # most of a poll, and never journaled
         return case

@@ -71,10 +71,10 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
     for stage, intents in by_stage.items():
         report = CallReport(tuple(intents), routes=m.report.routes)
         source = CallSource(stage, m.fence, worker=m.worker, is_walker=True)
-        found = grants.grant_all(step, report, source, grants.limit_of(step.state, stage))
+        stage_grants = grants.grant_all(step, report, source, grants.limit_of(step.state, stage))
         if _walker_of(step.state, m) is not None:
-            grants.note_refusal(step, replace(m, node=stage, report=report), found)
-        granted.update(zip((intent.id for intent in intents), found, strict=True))
+            grants.note_refusal(step, replace(m, node=stage, report=report), stage_grants)
+        granted.update(zip((intent.id for intent in intents), stage_grants, strict=True))
     return tuple(granted[intent.id] for intent in m.report.intents)
 
 

@@ -75,15 +75,15 @@ def earlier_in_other_stage(current: ScopePass, intent: StepIntent) -> EarlierCal
     actions = actions_of(state, case)
     nodes = state.versions[case.version - 1].dag.nodes
     repeated = {entry.origin for entry in actions if entry.version == case.version}
-    found = []
+    candidates = []
     for entry in actions:
         if entry.node == current.node or entry.intent.name != intent.name or entry.origin in repeated:
             continue
         then = state.versions[entry.version - 1].dag.nodes
         if all(_differs(then.get(name), nodes.get(name)) for name in (entry.node, current.node)):
-            found.append(entry)
-    found.sort(key=lambda entry: entry.intent.digest != intent.digest)
-    return EarlierCall(found[0].id, found[0].arguments) if found else None
+            candidates.append(entry)
+    candidates.sort(key=lambda entry: entry.intent.digest != intent.digest)
+    return EarlierCall(candidates[0].id, candidates[0].arguments) if candidates else None
 
 
 def _differs(old: NodeSpec | None, new: NodeSpec | None) -> bool:

@@ -270,7 +270,7 @@ class AnnouncedCall(AnnouncedStep):
         if first.state == "done" or not (is_same_case or has_steps):
             return self.intent.id
         # An API refuses a known key with other values. If the last try may have acted, it is right to.
-        if _corrected(old.intent) != _corrected(self.intent) and not (old.may_have_acted or has_steps):
+        if _correction_fields(old.intent) != _correction_fields(self.intent) and not (old.may_have_acted or has_steps):
             return self.intent.id
         return old.call or self.intent.id
 
@@ -359,7 +359,7 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("done", request=request, replays=done.id, outcome=outcome)
 
 
-def _corrected(intent: StepIntent) -> dict[str, object]:
+def _correction_fields(intent: StepIntent) -> dict[str, object]:
     return {} if intent.correction is None else intent.correction.values
 
 

@@ -111,9 +111,9 @@ class _ClientFinder:
         return {id_ for names in _own_namespaces() if names.get("__name__") != "__main__" for id_ in _ids_near(names)}
 
     def find(self, value: Any, reading: Reading) -> FoundObjects:
-        found = self._find_client(value, reading)
-        if found is not None or not is_instance(value):
-            return found
+        client = self._find_client(value, reading)
+        if client is not None or not is_instance(value):
+            return client
         if id(value) in built and built[id(value)].is_strict:
             return built[id(value)]
         if id(value) not in self._near_main:
