@@ -354,6 +354,7 @@ def messages(lab, run, proposal):
         ms.RetryCases(now, "dana", ("T1",)),
         ms.CancelCases(now, "dana", ("T1",)),
         ms.Poll(now, "dana"),
+        ms.ArchiveCases(now, ("T1",), NOTHING, 1),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),
         reported,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import MISSING, dataclass, field, fields
 from enum import Enum
 from fractions import Fraction
-from functools import cache
+from functools import cache, partial
 from math import isfinite
 from operator import attrgetter
 from reprlib import recursive_repr
@@ -178,6 +178,21 @@ def namedtuple(cls: type[NamedTuple]) -> None:
     """Teach the codec a NamedTuple class, so that it comes back as one."""
     tag = cls.__name__
     _register_tagged(cls, tag, lambda v: {"!": tag, "v": _items(v)}, lambda d: cls(*decode(d["v"])))
+
+
+def named_fields(*classes: Any) -> None:
+    """Teach the codec NamedTuple classes in the form of records: by the names of their fields, and without defaults."""
+
+    def to_data(value: Any) -> dict[str, Any]:
+        defaults = value._field_defaults
+        items = zip(value._fields, value, strict=True)
+        return {name: encode(item) for name, item in items if item is not defaults.get(name, MISSING)}
+
+    def from_data(cls: Any, data: dict[str, Any]) -> Any:
+        return cls(**{name: decode(item) for name, item in data.items() if name != "!"})
+
+    for cls in classes:
+        register(cls, cls.__name__, to_data, partial(from_data, cls))
 
 
 def encode_data(value: Any) -> Any:

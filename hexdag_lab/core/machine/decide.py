@@ -312,6 +312,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.AddCases: commands.add,
     ms.RetryCases: commands.retry,
     ms.CancelCases: commands.cancel,
+    ms.ArchiveCases: commands.archive,
     ms.Poll: polls.request,
     ms.Join: _join,
     ms.Leave: _leave,

@@ -52,6 +52,7 @@ from .model_calls.events import StudyCharged as StudyCharged
 from .queues.events import CaseEnded as CaseEnded
 from .queues.events import CaseRetried as CaseRetried
 from .queues.events import CasesAdded as CasesAdded
+from .queues.events import CasesArchived as CasesArchived
 from .queues.events import CasesLeased as CasesLeased
 from .queues.events import CasesMoved as CasesMoved
 from .queues.events import LoadDue as LoadDue
@@ -984,7 +985,7 @@ AnyEvent = (
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced
-    | CaseEnded | CaseRetried | CasesAdded | CasesLeased | CasesMoved
+    | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
 )  # fmt: skip
 
@@ -995,7 +996,7 @@ UNHOOKED = (
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
-    CaseRetried, CasesAdded, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
+    CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

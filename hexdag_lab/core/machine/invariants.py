@@ -80,7 +80,8 @@ def _money(state: RunState) -> Iterator[str]:
     ended = filter(None, map(ledger.entries.get, ledger.open))
     if any(entry.lost is None and not entry.source.agent for entry in ended):
         yield "a call that has ended is reserved again"
-    if ledger.totals.cost != sum(entry.receipt.cost or 0 for entry in ledger.entries.values()):
+    archived = 0 if state.queue is None else state.queue.archived_cost
+    if ledger.totals.cost != archived + sum(entry.receipt.cost or 0 for entry in ledger.entries.values()):
         yield "the calls of the run have cost another sum than their receipts"
 
 

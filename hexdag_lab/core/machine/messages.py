@@ -807,6 +807,15 @@ class Called(_Sent):
 
 
 @record
+class ArchiveCases(_Sent):
+    """The leader has stored some ended cases as they were after event `seq`. The answer is whether that counts."""
+
+    keys: tuple[str, ...]
+    page: Kept
+    seq: int
+
+
+@record
 class Slept(_Sent):
     """The leader of a study has just stood still for some seconds, as on a sleeping laptop."""
 
@@ -834,7 +843,7 @@ Message = (
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
-    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll
+    | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)

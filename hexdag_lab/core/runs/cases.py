@@ -87,7 +87,9 @@ class CaseRecord(NamedTuple):
         leases: How often it was given to a walker.
         losses: How many workers have died while it ran, since its last finished stage.
         replays: After a retry, the model calls that have led to its last action: the id and the key of each.
-        page: The archive that has the rest of a small row.
+        scopes: The stage and the name of each scope in which it has taken a step or called a model.
+        page: For a small row, the page of the archive that has the whole case.
+        large_values: For a small row, its values that are blobs, so that pruning spares them without reading the page.
     """
 
     key: str
@@ -111,7 +113,9 @@ class CaseRecord(NamedTuple):
     retries: int = 0
     losses: int = 0
     replays: tuple[tuple[str, str], ...] = ()
+    scopes: tuple[tuple[str, str], ...] = ()
     page: Kept | None = None
+    large_values: tuple[Kept, ...] = ()
 
     @property
     def is_open(self) -> bool:
@@ -156,4 +160,5 @@ class CaseLeases(NamedTuple):
     gone: tuple[str, ...] = ()
 
 
+# These come from other processes, so the leader checks the types of their fields.
 check_nested(NewCase, QueueTerms, StageEnd, StageResult, WalkerReport)

@@ -44,6 +44,7 @@ from ..publish.node_output import keep_logs
 from ..publish.run_view import RunView
 from ..thread import cancelled, started, submitted
 from .admission import ProposedCode, admit
+from .archiving import keep_archived
 from .batch import Batch
 from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
@@ -143,6 +144,7 @@ class Controller:
             self._task(self._census.keep(lambda: self._lead.lease))
         compaction = Compaction(self._store, self._shipping.blobs, self._shipping.key)
         self._task(keep_compact(compaction, lambda: self._runs.live))
+        self._task(keep_archived(self._shipping.blobs, lambda: self._runs.live, self.command))
         if not wait_for_pool:
             self._task(self._open_pool())
         return True

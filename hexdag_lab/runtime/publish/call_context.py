@@ -6,6 +6,7 @@ from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal
 from ...model_calls.formats.format import ChatMessage
+from .case_passes import was_stage
 from .run_view import RunView, calls_for_reader, why_node_is_private
 
 
@@ -17,6 +18,9 @@ def why_call_is_private(view: RunView, proposal: Proposal) -> str:
 
 def conversation_before(view: RunView, proposal: Proposal) -> list[ChatMessage]:
     """Return the messages of a call's node or item up to that call, each once."""
+    assert proposal.call is not None
+    if was_stage(view.state, proposal.call.node) and proposal.call.item in view.cases:
+        view = view.cases[proposal.call.item].view  # a reviewer may vote after the case was archived
     conversation: list[ChatMessage] = []
     previous: list[ChatMessage] = []
     answer = ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
@@ -14,6 +14,7 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, size
 from ...core.dag.node import NodeSpec
 from ...core.machine.explain.stage_progress import case_counts, describe_counts
+from ...core.machine.queues.archive import with_only
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.runs.cases import CaseRecord as CaseRow
 from ...core.runs.cases import CaseState
@@ -21,6 +22,7 @@ from ...core.runs.value import DATA_CODECS, Kept
 from ...worker.cases.keys import case_key
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of
+from .past_cases import whole_case, whole_row
 from .step_list import RecordedStep
 
 if TYPE_CHECKING:
@@ -46,6 +48,8 @@ class Case:
 
     def __init__(self, view: RunView, row: CaseRow) -> None:
         self._view = view
+        self._row = row
+        self._read_stored = partial(view._read, f"case {row.key}", 0)
         self.key = row.key
         self.state = row.state
         self.version = row.version or None
@@ -59,12 +63,15 @@ class Case:
         """The run with this case's whole row, steps and calls.
 
         :meta private:"""
-        return self._view
+        if self._row.page is None:
+            return self._view
+        state = self._view.state
+        return self._view.in_state(with_only(state, whole_case(state, self.key, self._read_stored)))
 
-    @property
+    @cached_property
     def row(self) -> CaseRow:
         """:meta private:"""
-        return queue_of(self.view.state).cases[self.key]
+        return whole_row(self._row, self._read_stored)
 
     @property
     def stages(self) -> tuple[str, ...]:
@@ -109,6 +116,7 @@ class Case:
 
         :meta private:"""
         source = queue_of(self._view.state).terms.source
+        # An input has no `preview` option, so that of the first stage stands for it.
         return "" if self._is_private(source) or self._is_private(self.stages[0]) else self._text(self.row.value)
 
     @property
@@ -123,7 +131,7 @@ class Case:
         return {stage: kept for stage in self.finished if (kept := results[stage].value) is not None}
 
     def _read(self, kept: Kept | None) -> Any:
-        return None if kept is None else self.view._read(f"case {self.key}", 0, kept)
+        return None if kept is None else self._read_stored(kept)
 
     def _is_private(self, node: str) -> bool:
         if node in self.row.results and self.row.results[node].is_private:
@@ -228,6 +236,7 @@ class CaseList(Mapping[str, Case]):
         totals = {"": len(self), "flagged": self._queue.changed} | dict.fromkeys(STATES, 0) | self.counts
         if only not in totals:
             raise ValueError(f"only must be one of {', '.join(STATES)} and flagged, not {only!r}")
+        # The count ends the scan at the last match.
         keys: Iterable[str] = islice(self._newest_keys(only), totals[only])
         total = totals[only]
         if search := search.strip().casefold():

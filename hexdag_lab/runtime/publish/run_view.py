@@ -7,6 +7,7 @@ from dataclasses import replace
 from fractions import Fraction
 from functools import cached_property, partial
 from importlib import import_module
+from itertools import chain
 from numbers import Integral
 from types import MappingProxyType
 from typing import Any, NamedTuple
@@ -55,6 +56,7 @@ from .case_passes import was_stage
 from .cases import CaseList
 from .item_list import ItemList, ItemReader
 from .item_values import MapValues
+from .past_cases import all_calls
 from .settings import defaults_of, flat, input_shown, inputs_of
 from .step_list import RecordedStep, proposed_step
 from .step_reader import StepReader
@@ -538,6 +540,14 @@ class RunView:
     @cached_property
     def calls(self) -> CallList:
         """The calls of language models by its nodes and its `LLMAgent`s. An agent sees only their figures."""
+        read = partial(self._read, "", 0)
+        return CallList(partial(all_calls, self.state, read), read, self._why_no_text)
+
+    @cached_property
+    def recent_calls(self) -> CallList:
+        """The calls without those of archived cases, for screens that list them several times a second.
+
+        :meta private:"""
         return CallList(self.state.ledger.entries.values, partial(self._read, "", 0), self._why_no_text)
 
     def steps(self, name: str, *, item: Any = None) -> list[RecordedStep]:
@@ -782,11 +792,14 @@ def steps_in(view: RunView, name: str, item: Any, *, previews: bool) -> list[Rec
 
 
 def actions_in(view: RunView, *, previews: bool) -> list[RecordedStep]:
-    """Return the actions that have really run. Those of archived cases come first."""
+    """Return the actions that have really run, in their order, with those of archived cases."""
     queue = view.state.queue
-    archived = () if queue is None else (view.cases[key] for key in view.cases if key not in queue.cases)
-    old = [step for case in archived for step in _reader_for(case.view, previews=previews).actions(case.row.steps)]
-    return old + _reader_for(view, previews=previews).actions()
+    archived = () if queue is None else (view.cases[key].view for key in queue.archived)
+    found = []
+    for part in chain(archived, [view]):
+        entries = part.state.steps.entries
+        found += [(entries[step.id].seq, step) for step in _reader_for(part, previews=previews).actions()]
+    return [step for _, step in sorted(found, key=lambda pair: pair[0])]
 
 
 def hides_result(view: RunView, name: str) -> bool:

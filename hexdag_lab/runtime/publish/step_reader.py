@@ -165,7 +165,11 @@ class StepReader:
 
     @cached_property
     def _marked(self) -> set[tuple[str, str]]:
-        return {(entry.node, entry.intent.name) for entry in self._state.steps.entries.values()}
+        record = self._state.steps
+        announced = {
+            (node, name) for node, own in record.nodes.items() for name in own.marked
+        }  # also by archived cases
+        return announced | {(entry.node, entry.intent.name) for entry in record.entries.values()}
 
     def _unmarked(self, entry: CallEntry, step: RecordedStep, later: Sequence[RecordedStep]) -> Iterator[RecordedStep]:
         call = step.call

@@ -63,9 +63,12 @@ class CallLists:
         pages: CallPages = {}
         texts: dict[str, CallTextData] = {}
         if RUN in self._asked:
-            pages["run"] = self._page(RUN, view.calls, texts)
-        if node and (of_node := view.calls.where(lambda entry: entry.source.node == node)):
+            pages["run"] = self._page(RUN, view.recent_calls, texts)
+        if node and (of_node := view.recent_calls.where(lambda entry: entry.source.node == node)):
             pages["node"] = self._page(f"node {node}", of_node, texts)
+        if view.state.queue is not None and (count := view.state.queue.archived_count):
+            for page in filter(None, (pages.get("run"), pages.get("node"))):
+                page["summary"] += f" · without {count:,} older cases; open a case to see its calls"
         self._excerpts.forget_unused()
         self._texts.forget_unused()
         return {"calls": pages, "call_texts": texts, "calls_under_way": self._under_way(view, node, log)}

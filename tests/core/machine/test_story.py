@@ -52,6 +52,7 @@ SENTENCES = [
     (ev.PollRequested(1, 0.0, "ada"), "ada asks for another poll"),
     (ev.ProbeDue(1, 0.0), "the queue may try one case, to see whether the outage is over"),
     (ev.LoadDue(1, 0.0, 2), "the workers may try again to load v2"),
+    (ev.CasesArchived(1, 0.0, ("T1",), result("page", "blob")), ""),
     (ev.CasesLeased(1, 0.0, ("T1",), 1, 2), ""),
     (ev.CasesMoved(1, 0.0, ("T1",), "asking"), ""),
     (ev.StageEnded(1, 0.0, "T1", "solve", 2, StageResult("absent")), ""),

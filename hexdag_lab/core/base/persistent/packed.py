@@ -85,10 +85,11 @@ class PackedMap(Mapping[str, V]):
             pages |= dict.fromkeys(values, _Page(zlib.compress(pickle.dumps(values))))
         return PackedMap(Overlay({key: value}), 1, Overlay(dict(self._young.items())), self._pages.update(pages))
 
-    def delete(self, key: str) -> PackedMap[V]:
-        """Return a map without `key`."""
-        count = self._count - (key in self._young)
-        return PackedMap(self._young.delete(key), count, self._old.delete(key), self._pages.delete(key))
+    def delete(self, *keys: str) -> PackedMap[V]:
+        """Return a map without some keys."""
+        gone: dict[str, None] = dict.fromkeys(keys)
+        count = self._count - sum(key in self._young for key in gone)
+        return PackedMap(self._young.update(gone), count, self._old.update(gone), self._pages.update(gone))
 
     def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `Overlay`
         values = {key: page.read(keep=True)[key] for key, page in self._pages.items()}

@@ -73,7 +73,7 @@ def increase_for_queue(state: RunState, lacks: Fraction, limit: Fraction) -> Fra
 def _mean_cost(state: RunState) -> Fraction:
     """Cheap cases end first, so those under way count too, as half done."""
     queue = queue_of(state)
-    cases = chain(queue.cases.values(), islice(queue.archived.values(), MAX_SAMPLE))
+    cases = chain(queue.cases.values(), islice(queue.small_rows(), MAX_SAMPLE))
     paying = [case for case in cases if case.cost]
     ended = [case.cost for case in paying if not case.is_open]
     under_way = [2 * case.cost for case in paying if case.is_open]

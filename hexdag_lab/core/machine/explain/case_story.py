@@ -12,6 +12,7 @@ CaseEvent = (
     | ev.CasesAdded
     | ev.WalkerChanged
     | ev.LoadDue
+    | ev.CasesArchived
     | ev.CasesLeased
     | ev.CasesMoved
     | ev.StageEnded

@@ -13,6 +13,7 @@ from ..proposals.proposals import may_steer
 from ..state import RunState
 from ..step import Step
 from ..steps.announced import drop
+from .archive import settled_cases
 from .retries import plan_retry
 from .table import queue_of, waiting_steps
 
@@ -90,6 +91,19 @@ def cancel(step: Step, m: ms.CancelCases) -> None:
     for case in unfinished:
         end_case(step, case, "cancelled", failure=case.failure, by=m.by)
     return step.reply([case.key for case in unfinished])
+
+
+def archive(step: Step, m: ms.ArchiveCases) -> None:
+    """The page was written from an earlier state, so it counts only if its cases are still as they were."""
+    state = step.state
+    if state.queue is None or state.resting:
+        return step.reply(False)
+    cases = list(settled_cases(state, filter(None, map(queue_of(state).cases.get, m.keys))))
+    calls = filter(None, (state.ledger.entries.get(id_) for case in cases for id_ in case.calls))
+    is_current = len(cases) == len(m.keys) and all(call.seq <= m.seq for call in calls)
+    if is_current:
+        step.emit(ev.CasesArchived, keys=m.keys, page=m.page)
+    return step.reply(is_current)
 
 
 def end_case(step: Step, case: CaseRecord, state: CaseState, *, failure: Failure | None = None, by: str = "") -> None:

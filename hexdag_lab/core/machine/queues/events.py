@@ -7,6 +7,7 @@ from typing import Literal
 from ...base.codec import record
 from ...runs.cases import CaseState, NewCase, QueueTerms, StageResult
 from ...runs.run import Failure
+from ...runs.value import Kept
 from ..event import Event
 
 WalkerChange = Literal["submitted", "started", "loaded", "closing", "ended", "no_room", "lost", "unfit"]
@@ -114,6 +115,14 @@ class CaseEnded(Event):
     stage: str = ""
     failure: Failure | None = None
     by: str = ""
+
+
+@record
+class CasesArchived(Event):
+    """Ended cases leave only small rows in the state. The blob `page` has their whole records."""
+
+    keys: tuple[str, ...]
+    page: Kept
 
 
 @record

@@ -8,10 +8,12 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...runs.cases import CaseRecord
 from ...runs.run import backoff
+from ...runs.steps import StepPlace
 from .. import events as ev
-from ..model_calls.evolve_calls import receipt_of
+from ..model_calls.evolve_calls import receipt_of, reservation_of
 from ..state import RunState
 from . import outages
+from .archive import cases_archived
 from .evolve_polls import poll_requested, poll_started
 from .state import LoadFailure, QueueState, Walker
 from .table import graph_of, queue_of
@@ -31,7 +33,7 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         if case is None:
             case = CaseRecord(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
             new.append(offered.key)
-        else:
+        else:  # it has not begun, and keeps its place in the line
             case = case._replace(value=offered.value, digest=offered.digest)
         rows.append(case._replace(state="done", ended_at=e.at) if e.done else case)
     for key in e.changed:
@@ -68,6 +70,7 @@ def _cases_moved(state: RunState, e: ev.CasesMoved) -> RunState:
 
 def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
     case = queue_of(state).cases[e.key]
+    # A case that makes progress is no longer suspected of killing workers.
     case = case._replace(results=case.results.updated({e.node: e.result}), losses=0)
     if e.result.value is not None and (cost := state.versions[e.version - 1].dag.nodes[e.node].cost):
         case = case._replace(cost=case.cost + cost)
@@ -108,7 +111,7 @@ def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
 def _without_walker(queue: QueueState, walker: Walker, *, is_lost: bool = False) -> QueueState:
     rows = []
     for case in map(queue.cases.__getitem__, sorted(walker.cases)):
-        if case.state == "running":
+        if case.state == "running":  # an asking one keeps its request, and cannot have killed the worker
             case = case._replace(state="waiting", losses=case.losses + is_lost)
         rows.append(case._replace(walker=0))
     return queue._replace(walkers=queue.walkers.without({str(walker.fence)})).with_cases(rows)
@@ -141,6 +144,7 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StageEnded: _stage_ended,
     ev.CaseEnded: _case_ended,
     ev.CaseRetried: _case_retried,
+    ev.CasesArchived: cases_archived,
     ev.WalkerChanged: _walker_changed,
     ev.LoadDue: _load_due,
     ev.PollStarted: poll_started,
@@ -153,6 +157,7 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
 
 
 def _without_walkers(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    """A new leader has another pool, so nothing that was known of the old one holds."""
     queue = queue_of(state)
     for walker in queue.walkers.values():
         queue = _without_walker(queue, walker)
@@ -180,10 +185,16 @@ def _with_row(state: RunState, case: CaseRecord) -> RunState:
 
 
 def _step_reached(before: RunState, state: RunState, e: ev.StepReached) -> RunState:
-    if not e.step.place.stage or e.step.id in before.steps.entries:
+    if not e.step.place.stage or e.step.id in before.steps.entries:  # a step that has waited is reached twice
         return state
-    case = queue_of(state).cases[e.step.place.item]
+    case = _with_scope(queue_of(state).cases[e.step.place.item], e.step.place)
     return _with_row(state, case._replace(steps=(*case.steps, e.step.id)))
+
+
+def _with_scope(case: CaseRecord, place: StepPlace) -> CaseRecord:
+    """Only workers can derive a scope from a key, and the archive has to find them all."""
+    scope = place.stage, place.scope
+    return case if scope in case.scopes else case._replace(scopes=(*case.scopes, scope))
 
 
 def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunState:
@@ -200,6 +211,8 @@ def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunS
             case = case._replace(calls=calls, cost=case.cost - (old.receipt.cost or 0))
         if new is not None:
             case = case._replace(calls=(*case.calls, id_), cost=case.cost + (new.receipt.cost or 0))
+        if (reservation := reservation_of(before, id_)) is not None and reservation.place is not None:
+            case = _with_scope(case, reservation.place)
         state = _with_row(state, case)
     return state
 

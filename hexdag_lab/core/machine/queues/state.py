@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from fractions import Fraction
 from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
@@ -14,7 +15,7 @@ from ...base.speedups import wide
 from ...runs.cases import CaseRecord, CaseState, QueueTerms
 from ...runs.run import Failure
 
-KEYS_PER_PAGE = 1024
+KEYS_PER_PAGE = 1024  #: a new case copies only the last page
 
 
 class Walker(NamedTuple):
@@ -86,6 +87,7 @@ class QueueState(NamedTuple):
 
     Attributes:
         cases: The whole rows, by key. `archived` has the small rows of the others.
+        archived_count: How many those are. `archived_cost` is what their model calls have cost.
         arrivals: All keys in the order of their numbers, in pages.
         counts: See `count`.
         changed: How many cases are flagged with `has_changed`.
@@ -100,6 +102,8 @@ class QueueState(NamedTuple):
     last_fence: int = 0
     cases: Overlay[CaseRecord] = Overlay({})
     archived: PackedMap[CaseRecord] = PackedMap()
+    archived_count: int = 0
+    archived_cost: Fraction = Fraction(0)
     arrivals: tuple[tuple[str, ...], ...] = ((),)
     counts: FrozenDict[int] = FrozenDict()
     changed: int = 0
@@ -116,7 +120,17 @@ class QueueState(NamedTuple):
     def total(self) -> int:
         return (len(self.arrivals) - 1) * KEYS_PER_PAGE + len(self.arrivals[-1])
 
+    @property
+    def ended(self) -> int:
+        """The number of cases that will never run again. A failed one may be retried."""
+        return self.count("done") + self.count("cancelled")
+
+    def small_rows(self) -> Iterator[CaseRecord]:
+        """Yield the archived cases. Unlike `archived.values()`, this leaves them packed."""
+        return map(self.archived.__getitem__, self.archived)
+
     def case(self, key: str) -> CaseRecord | None:
+        """Return the row of a case, which may be a small one."""
         return self.cases.get(key) or self.archived.get(key)
 
     def key_at(self, number: int) -> str:
@@ -132,6 +146,7 @@ class QueueState(NamedTuple):
         heap, last = self.fresh, None
         while heap is not None:
             key, heap = pop(heap)
+            # A retried case may be in the heap twice.
             if key != last and _is_fresh(self.cases.get(key)):
                 yield self.cases[key]
             last = key
@@ -141,6 +156,7 @@ class QueueState(NamedTuple):
 
     def with_arrivals(self, keys: Iterable[str]) -> QueueState:
         last = (*self.arrivals[-1], *keys)
+        # The last page is never full, and may be empty.
         pages = (last[start : start + KEYS_PER_PAGE] for start in range(0, len(last) + 1, KEYS_PER_PAGE))
         return self._replace(arrivals=(*self.arrivals[:-1], *pages))
 
@@ -157,6 +173,7 @@ class QueueState(NamedTuple):
             if _is_fresh(case) and not _is_fresh(old):
                 fresh.append(((case.number,), key))
         table, heap = self.cases.update(rows), push(self.fresh, fresh)
+        # A heap can only lose its first entry, so the others go when they get there.
         while heap is not None and not _is_fresh(table.get(heap.first[1])):
             _, heap = pop(heap)
         resumed = self.resumed.difference(rows)

@@ -49,7 +49,7 @@ def version_at(state: RunState, place: StepPlace | None) -> int:
     if place is None or not place.stage:
         return state.version
     case = queue_of(state).case(place.item)
-    if case is None or not case.version:
+    if case is None or not case.version:  # after a retry, it will get the newest
         return state.version
     return case.version
 

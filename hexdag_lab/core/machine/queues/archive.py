@@ -1,0 +1,142 @@
+"""Takes ended cases out of a run's state, and puts one back for a reader.
+
+The leader stores their whole records as a *page*, which is a blob, and then journals `CasesArchived`. From then on the
+state has only a small row for each. No decision ever reads a page.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from ...base.codec import decode, encode, named_fields, register
+from ...base.frozen import FrozenDict
+from ...base.persistent.overlay import Overlay
+from ...base.persistent.packed import PackedMap
+from ...runs.cases import CaseRecord
+from ...runs.value import Kept
+from .. import events as ev
+from ..model_calls.ledger import CallEntry, RecordedAnswer
+from ..state import RunState
+from ..steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
+from .table import queue_of
+
+
+class WholeCase(NamedTuple):
+    """All that a run has recorded of one case. The proposals and questions that its steps name stay in the run.
+
+    Attributes:
+        row: Has its value and its results.
+        steps: Its tool calls and questions in all passes. `calls` has its model calls.
+        answers: Its part of `CallLedger.answers`.
+        scopes: The stage, the name and the record of each of its scopes.
+    """
+
+    row: CaseRecord
+    steps: tuple[StepEntry, ...]
+    calls: tuple[CallEntry, ...]
+    answers: FrozenDict[RecordedAnswer]
+    scopes: tuple[tuple[str, str, ScopeRecord], ...]
+
+
+# Pages outlive releases, so the fields of these classes keep their names.
+named_fields(CaseRecord, CallEntry, RecordedAnswer, ScopeRecord, PassProgress)
+register(Overlay, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: Overlay(dict(decode(d["v"]))))
+
+
+def gather_case(state: RunState, key: str) -> WholeCase:
+    """Return the record of a case that is not archived."""
+    row = queue_of(state).cases[key]
+    steps = tuple(state.steps.entries[id_] for id_ in row.steps)
+    calls = tuple(filter(None, map(state.ledger.entries.get, row.calls)))
+    answers = {}
+    for call in calls:
+        answer = state.ledger.answers.get(call.key)
+        if answer is not None and answer.call == call.receipt.id:
+            answers[call.key] = answer
+    scopes = []
+    for stage, name in row.scopes:
+        if (scope := state.steps.of_node(stage).scopes.get(name)) is not None:
+            scopes.append((stage, name, scope))
+    return WholeCase(row, steps, calls, FrozenDict(answers), tuple(scopes))
+
+
+def settled_cases(state: RunState, cases: Iterable[CaseRecord]) -> Iterator[CaseRecord]:
+    """Yield the done or cancelled cases that nothing can change any more. A lost worker may report days later."""
+    calling = {call.source.item for call in state.ledger.open.values() if isinstance(call.source.item, str)}
+    for case in cases:
+        if case.state not in ("done", "cancelled") or case.key in calling:
+            continue
+        if any(_is_needed(state, state.steps.entries[id_]) for id_ in case.steps):
+            continue
+        if not any(call.lost for call in filter(None, map(state.ledger.entries.get, case.calls))):
+            yield case
+
+
+def _is_needed(state: RunState, step: StepEntry) -> bool:
+    if step.state in ("waiting", "running", "unknown"):
+        return True
+    vote = state.proposals.get(step.request)
+    return vote is not None and vote.call is not None and vote.call.earlier is not None  # its card shows that step
+
+
+def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
+    queue, ledger = queue_of(state), state.ledger
+    cases = [gather_case(state, key) for key in e.keys]
+    archived = queue.archived
+    for case in cases:
+        archived = archived.set(case.row.key, _small_row(case, e.page))
+    calls = [call.receipt for case in cases for call in case.calls]
+    queue = queue._replace(
+        cases=queue.cases.update(dict.fromkeys(e.keys)),
+        archived=archived,
+        archived_count=queue.archived_count + len(cases),
+        archived_cost=queue.archived_cost + sum(call.cost or 0 for call in calls),
+    )
+    ledger = ledger._replace(
+        entries=ledger.entries.delete(*(call.id for call in calls)),
+        answers=ledger.answers.delete(*(key for case in cases for key in case.answers)),
+    )
+    return state._replace(queue=queue, ledger=ledger, steps=_without_steps(state.steps, cases))
+
+
+def _small_row(case: WholeCase, page: Kept) -> CaseRecord:
+    row = case.row
+    values = [row.value, *(result.value for result in row.results.values())]
+    values += [step.outcome.value for step in case.steps if step.outcome is not None]
+    large = tuple(kept._replace(mac="") for kept in values if kept is not None and kept.blobs)
+    row = row._replace(value=None, results=FrozenDict(), failure=None, steps=(), calls=(), scopes=(), replays=())
+    return row._replace(page=page, large_values=large)
+
+
+def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord:
+    steps = {step.id: step for case in cases for step in case.steps}
+    keys = (f"{step.node} {step.key}" for step in steps.values())
+    by_key = record.by_key.update({key: None for key in keys if record.by_key.get(key) in steps})
+    record = record._replace(entries=record.entries.update(dict.fromkeys(steps)), by_key=by_key)
+    scopes: dict[str, list[str]] = {}
+    for case in cases:
+        for stage, name, _ in case.scopes:
+            scopes.setdefault(stage, []).append(name)
+    for stage, names in scopes.items():
+        own = record.of_node(stage)
+        record = record.with_node(stage, scopes=own.scopes.delete(*names), acted=own.acted.update(dict.fromkeys(names)))
+    return record
+
+
+def with_only(state: RunState, case: WholeCase) -> RunState:
+    """Return a state for readers, in which the steps and calls are those of one case."""
+    nodes = {name: own._replace(scopes=PackedMap()) for name, own in state.steps.nodes.items()}
+    steps = StepRecord(nodes=Overlay(nodes), actors=state.steps.actors)
+    for step in case.steps:
+        steps = steps.with_entry(step)
+    for stage, name, scope in case.scopes:
+        steps = steps.with_scope(stage, name, scope)
+    ledger = state.ledger._replace(
+        entries=PackedMap(old=Overlay({call.receipt.id: call for call in case.calls})),
+        answers=PackedMap(old=Overlay(dict(case.answers))),
+    )
+    queue = queue_of(state)
+    return state._replace(
+        steps=steps, ledger=ledger, queue=queue._replace(cases=queue.cases.set(case.row.key, case.row))
+    )

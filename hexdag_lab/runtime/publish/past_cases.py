@@ -1,0 +1,79 @@
+"""`whole_case` reads the record of any case of a queue, from the state or from a page of the archive.
+
+A page is JSON that has a text for each part of each case, so that a search decodes the rows, and none of the steps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Any
+
+from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.base.serial import dumps, loads
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.machine.queues.archive import WholeCase, gather_case
+from ...core.machine.queues.table import queue_of
+from ...core.machine.state import RunState
+from ...core.runs.cases import CaseRecord
+from .item_list import ReadBatch
+
+MAX_CACHED_PAGES = 8
+
+PageEntry = dict[str, str]
+
+
+def page_entry(case: WholeCase) -> PageEntry:
+    return {name: dumps(part).decode() for name, part in case._asdict().items()}
+
+
+def whole_case(state: RunState, key: str, read: ReadBatch) -> WholeCase:
+    """Return the value, results, steps and model calls of a case, archived or not.
+
+    Args:
+        state: That of a queue.
+        key: The key of the case.
+        read: Loads a stored value, as `Shipping.read` does. It may block.
+
+    Raises:
+        KeyError: If there is no such case.
+        StoreUnavailable: If its page cannot be read.
+    """
+    queue = queue_of(state)
+    if key in queue.cases:
+        return gather_case(state, key)
+    row = queue.archived[key]
+    return WholeCase(whole_row(row, read), *(_read_part(row, name, read) for name in WholeCase._fields[1:]))
+
+
+def whole_row(row: CaseRecord, read: ReadBatch) -> CaseRecord:
+    """Return a row with its value and results, which a small one lacks."""
+    if row.page is None:
+        return row
+    stored: CaseRecord = _read_part(row, "row", read)
+    return stored._replace(has_changed=row.has_changed)  # a key can be flagged at any time
+
+
+def all_calls(state: RunState, read: ReadBatch) -> Iterator[CallEntry]:
+    """Yield the model calls of any run, with those of its archived cases."""
+    yield from state.ledger.entries.values()
+    if state.queue is not None and state.ledger.totals.calls:
+        for row in state.queue.small_rows():
+            yield from _read_part(row, "calls", read)
+
+
+def _read_part(row: CaseRecord, name: str, read: ReadBatch) -> Any:
+    assert row.page is not None
+    entries = _cached_entries(row.page.sha256)
+    if not entries:
+        try:
+            entries.update(read(row.page))
+        except (HexdagError, OSError) as error:
+            raise StoreUnavailable(f"case {row.key!r} is archived, and its record cannot be read: {error}") from error
+    return loads(entries[row.key][name])
+
+
+@lru_cache(maxsize=MAX_CACHED_PAGES)
+def _cached_entries(sha256: str) -> dict[str, PageEntry]:
+    """The first reader fills it. Each snapshot of a run has another `read`, so that cannot be a part of the key."""
+    return {}
