@@ -328,6 +328,9 @@ class Connection:
             signed = self._signed(run, message)
             try:
                 return answer(self.client.command(run, signed))
+            except TimeoutError:
+                text = f"the lab has not confirmed a command for {run} in time, and may still carry it out"
+                raise TimeoutError(f"{text}; check that its store is running") from None
             except Refused as refused:
                 if refused.rule != "replayed" or signed is message:
                     raise
