@@ -65,7 +65,7 @@ from .core.dag.code.secrets import masked
 from .core.dag.code.source.text_nodes import own_params
 from .core.dag.dag import Dag
 from .core.dag.node import Node, NodeSpec
-from .core.machine.events import UNHOOKED, AnyEvent, BallotCast, ProposalRejected
+from .core.machine.events import UNHOOKED, AnyEvent, BallotCast, CaseEnded, ProposalRejected
 from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
@@ -576,9 +576,11 @@ class Proposes:
         if not events:
             return None
         event = events[-1]
-        happened, focus = sentence(event), (event.node,) if event.node is not None else ()
+        node = event.stage if isinstance(event, CaseEnded) else event.node
+        happened = sentence(event)
+        focus = (node,) if node else ()
         line = f"What has just happened: {framed(happened, 'the lab')}"
-        occasion = _Occasion(PROPOSE, str(event.node or event.kind), context.agent, happened, line, focus)
+        occasion = _Occasion(PROPOSE, str(node or event.kind), context.agent, happened, line, focus)
         change = await _drafted(self.mind, context, occasion, self.edits)
         return None if change.empty else change.because(change.reason, _revised(context, event, change))
 
@@ -593,7 +595,16 @@ class Proposes:
             return False
         if event.kind in _RESULT_EVENTS and event.node in _watched(self.mind.watches, state.dag):
             return True
-        return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in event_patterns(self.at))
+        names = [f"{event.kind}:{event.node or ''}"]
+        if isinstance(event, CaseEnded) and _needs_fix(event, state, context.agent):
+            names.append(f"NodeFailed:{event.stage}")
+        return any(fnmatchcase(name, each) for name in names for each in event_patterns(self.at))
+
+
+def _needs_fix(event: CaseEnded, state: RunState, agent: str) -> bool:
+    """One bug fails many cases, and each must not bring a proposal of its own."""
+    has_proposed = any(proposal.by == agent for proposal in state.open_proposals())
+    return event.state == "failed" and event.version == state.version and not has_proposed
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from typing import Literal
 from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 from ..core.base.wording import and_more
 from ..core.machine.explain.outdated import outdated
+from ..core.machine.queues.table import is_stage
 from ..lab import Run
 from ..worker.failures import shortened
 from ..worker.results.preview import Preview, parts_of
@@ -37,6 +38,8 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
     wanted = list(dict.fromkeys(parts or BRIEF))
     for place, part in enumerate(wanted):
         text = _PARTS[part](seen, name, left // (len(wanted) - place), bool(parts))
+        if parts and not text and part in ("inputs", "result") and is_stage(view.state, name):
+            text = "not available for a stage of a queue, where each case has its own"
         if text or parts:
             told.append(f"{part}: {text or 'nothing'}")
             left = max(0, left - tokens_of(told[-1]))

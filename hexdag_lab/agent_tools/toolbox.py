@@ -26,6 +26,7 @@ from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbo
 from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import MOST_CALLS, RateLimit
+from ..core.base.wording import counted
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.display.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
@@ -454,7 +455,7 @@ class Toolbox:
 
         return self._proposed(run, make)
 
-    def _proposed(self, run: str, make: Callable[[Run], ProposalHandle]) -> dict[str, Any]:
+    def _proposed(self, run: str, make: Callable[[Run], ProposalHandle | list[str]]) -> dict[str, Any]:
         """Create a proposal, and return its state or the problems with it."""
         target = self._run(run)
         try:
@@ -462,6 +463,8 @@ class Toolbox:
             made = make(target)
         except (Refused, DagError) as error:
             return problems(problem_of(error))
+        if isinstance(made, list):  # the cases of a queue are retried without a proposal
+            return {"accepted": True, "text": f"retried {counted(len(made), 'failed case')}, on the newest version"}
         if made.state is ProposalState.REJECTED and (failed := [check for check in made.checks if not check.ok]):
             return {**problems(*(with_fix(one.message, one.rule, one.fix) for one in failed)), "proposal": made.id}
         if made.state is ProposalState.CONFLICTED:

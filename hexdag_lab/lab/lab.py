@@ -93,6 +93,7 @@ from .question import QuestionHandle
 from .queue import Queue
 from .queues.cell import CellStatus, describe_version, propose_edits
 from .queues.options import check_is_queue, checked_terms, warn_of_real_followers, with_source
+from .queues.refusals import warn_of_holds
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
 from .study.experimenters import keep_experimenting
@@ -470,6 +471,7 @@ class Lab:
             print(safe(queue.cell_status.text))
         elif queue.cell_status.differs:
             print(safe(queue.cell_status.text), file=sys.stderr)
+        warn_of_holds(queue.state, self.agents)
         queue.add(cases)
         self._watch_cells(queue)
         return queue
@@ -696,6 +698,7 @@ class Lab:
         late = [run for run in unfinished if agent.id not in connection.feed(run).state.hooks]
         for run in unfinished:
             connection.command(run, joins)
+            warn_of_holds(connection.feed(run).state, [agent.id])
         keep_experimenting(connection)
         if late and agent.on_event is not None and not past and in_kernel():
             print(

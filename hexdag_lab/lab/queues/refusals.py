@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from ...core.base.errors import Refused
+from ...core.base.wording import listed
 from ...core.dag.node import NodeRef, name_of
-from ...core.machine.queues.table import is_stage
+from ...core.machine.execution.holds import may_hold_below
+from ...core.machine.queues.table import graph_of, is_stage
 from ...core.machine.state import RunState
+from ..results import warn_user
 
 _DRY_RUN = "give some cases to a dry run, as in lab.start(dag, inputs=…, dry_run=True)"
 _READ_A_CASE = "cases[key].value and cases[key].results have what it got for one case"
@@ -31,3 +36,13 @@ def refuse_in_queue(state: RunState, member: str, node: NodeRef | None = None) -
         return
     what = f"the queue {state.run}" if node is None else f"{name_of(node)}, a stage of the queue {state.run}"
     raise Refused(f"{member} is not available for {what}", rule="queue", fix=INSTEAD[member])
+
+
+def warn_of_holds(state: RunState, agents: Iterable[str]) -> None:
+    """An agent joins all runs of its lab, so one that would hold a stage is not refused."""
+    if state.queue is None:
+        return
+    for seat in filter(None, map(state.seats.get, agents)):
+        if stages := [stage for stage in graph_of(state).stages if may_hold_below(seat, stage)]:
+            text = f"holds= and watches= of {seat.id} do not apply to {listed(stages)} in the queue {state.run}"
+            warn_user(f"{text}; to check each case, add a stage, or give its tool approve=True", UserWarning)
