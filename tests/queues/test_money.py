@@ -71,3 +71,22 @@ def test_a_limit_that_no_wait_renews_fails_the_cases_of_an_agent(lab, model, bud
     desk = titles(lab, model, budget, **limits)
     assert (set(states(desk).values()), desk.inbox(), model.bill) == ({"failed"}, [], 0)
     assert error in desk.cases["a"].error
+
+
+@pytest.mark.parametrize(("calls", "first", "retried"), [(0, 0.03, 0.06), (2, 0.03, 0.06), (4, 0.04, 0.08)])
+def test_a_case_costs_what_the_budget_counts(lab, model, calls, first, retried):
+    @hx.node(each="tickets", cost=0.03)
+    def read(calls, url):
+        return [ask(url, number) for number in range(calls)]
+
+    @hx.node(each="read")
+    def fail(answers):
+        raise ValueError("try again")
+
+    desk = lab.queue("desk", hx.Dag.of(read, fail), inputs={"url": model.url}, budget=1)
+    desk.add({"a": calls})
+    desk.wait_for_inbox(PATIENCE)
+    assert desk.cases["a"].cost == float(desk.used.cost) == first
+    desk.retry()
+    desk.wait_for_inbox(PATIENCE)
+    assert desk.cases["a"].cost == float(desk.used.cost) == retried

@@ -81,6 +81,7 @@ class CaseRecord(NamedTuple):
         value: None only in the small row of an archived case.
         version: 0 until it begins, also after a retry.
         stage: Where it is, has failed or was cancelled; empty before its start and once it is done.
+        declared: What each stage was charged for its `cost=`, in all passes.
         steps: The ids of its tool calls and questions in all passes. `calls` has those of its model calls.
         has_changed: Whether its key was offered with another value after it had begun.
         walker: The fence of the walker that holds it; 0 if none does.
@@ -116,6 +117,7 @@ class CaseRecord(NamedTuple):
     scopes: tuple[tuple[str, str], ...] = ()
     page: Kept | None = None
     large_values: tuple[Kept, ...] = ()
+    declared: FrozenDict[Fraction] = FrozenDict()
 
     @property
     def is_open(self) -> bool:

@@ -5,10 +5,11 @@ A stage's `cost=` is charged at its end, but set aside when its case begins. So 
 
 from __future__ import annotations
 
+from collections import defaultdict
 from fractions import Fraction
 from itertools import chain, islice
 
-from ...runs.cases import CaseState
+from ...runs.cases import CaseRecord, CaseState
 from ...runs.model_calls import FREE
 from ...runs.run import RunStatus
 from ..queues.table import graph_of, queue_of
@@ -23,6 +24,17 @@ def case_price(state: RunState) -> Fraction:
     """Return the `cost=` of all stages."""
     costs = (state.dag.nodes[stage].cost for stage in graph_of(state).stages)
     return sum(filter(None, costs), FREE)
+
+
+def charge_stage(state: RunState, case: CaseRecord, stage: str, cost: Fraction) -> CaseRecord:
+    """Return a case after a stage with a `cost=`. As in the budget, it pays that or its calls, whichever is more."""
+    declared = case.declared.updated({stage: case.declared.get(stage, FREE) + cost})
+    costs = defaultdict[str, Fraction](Fraction)
+    for call in map(state.ledger.entries.__getitem__, case.calls):
+        costs[call.source.node] += call.receipt.cost or FREE
+    for name, amount in declared.items():
+        costs[name] = max(costs[name], amount)
+    return case._replace(declared=declared, cost=sum(costs.values(), FREE))
 
 
 def promised_to_cases(state: RunState, *, except_stage: str = "") -> Fraction:

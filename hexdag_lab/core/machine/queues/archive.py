@@ -7,6 +7,7 @@ state has only a small row for each. No decision ever reads a page.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from fractions import Fraction
 from typing import NamedTuple
 
 from ...base.codec import decode, encode, named_fields, register
@@ -20,6 +21,8 @@ from ..model_calls.ledger import CallEntry, RecordedAnswer
 from ..state import RunState
 from ..steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
 from .table import queue_of
+
+_NO_COSTS: FrozenDict[Fraction] = FrozenDict()  #: shared by all small rows
 
 
 class WholeCase(NamedTuple):
@@ -106,7 +109,7 @@ def _small_row(case: WholeCase, page: Kept) -> CaseRecord:
     values += [step.outcome.value for step in case.steps if step.outcome is not None]
     large = tuple(kept._replace(mac="") for kept in values if kept is not None and kept.blobs)
     row = row._replace(value=None, results=FrozenDict(), failure=None, steps=(), calls=(), scopes=(), replays=())
-    return row._replace(page=page, large_values=large)
+    return row._replace(page=page, large_values=large, declared=_NO_COSTS)
 
 
 def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord:

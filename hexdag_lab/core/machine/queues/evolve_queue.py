@@ -10,6 +10,7 @@ from ...runs.cases import CaseRecord
 from ...runs.run import backoff
 from ...runs.steps import StepPlace
 from .. import events as ev
+from ..budget.case_costs import charge_stage
 from ..model_calls.evolve_calls import receipt_of, reservation_of
 from ..state import RunState
 from . import outages
@@ -73,7 +74,7 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
     # A case that makes progress is no longer suspected of killing workers.
     case = case._replace(results=case.results.updated({e.node: e.result}), losses=0)
     if e.result.value is not None and (cost := state.versions[e.version - 1].dag.nodes[e.node].cost):
-        case = case._replace(cost=case.cost + cost)
+        case = charge_stage(state, case, e.node, cost)
         state = state._replace(paid=state.paid + cost)
     return _with_cases(state, [_at_next_stage(state, case)])
 
