@@ -17,7 +17,7 @@ from ...runtime.publish.cases import Case, CaseList
 from ...runtime.publish.item_cells import ABSENT, leaves
 from ...runtime.publish.shown_cases import shown_actions, shown_results, shown_value
 from ...runtime.publish.step_list import RecordedStep
-from .item_data import CaseStage, ItemColumn, ItemFailure, ItemTableRow, OpenedItem
+from .item_data import CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
 from .item_fields import MAX_CELL, cell_text, opened_fields
 from .item_table import column_id, csv_cell, masked_cell
 from .items import MAX_SAVED
@@ -146,8 +146,9 @@ def saved_cases(cases: CaseList) -> dict[str, Any]:
     return {"total": len(cases), "rows": rows}
 
 
-def case_columns(rows: Sequence[ItemTableRow], stage: str, sort: str) -> list[ItemColumn]:
-    """Return the columns of a page. Of the results, only those of `stage` are shown at first."""
+def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery) -> list[ItemColumn]:
+    """Return the columns of a page. Of the results, only those of the selected stage are shown at first."""
+    stage, sort = query["node"], query.get("sort", "")
     filled = dict.fromkeys(id_ for row in rows for id_, text in row["cells"].items() if text)
     filled.setdefault(sort)  # its empty cells may fill the page
 
@@ -155,7 +156,10 @@ def case_columns(rows: Sequence[ItemTableRow], stage: str, sort: str) -> list[It
         return [id_ for id_ in filled if f"{id_}.".startswith(f"{prefix}.")]
 
     other_than_key = [id_ for id_ in below("value") if any(row["cells"].get(id_) != row["key"] for row in rows)]
-    shown = other_than_key[:MAX_SHOWN] + below(f"result.{stage}")[:MAX_SHOWN] + [sort]
+    shown = other_than_key[:MAX_SHOWN] + below(f"result.{stage}")[:MAX_SHOWN]
+    shown += [sort, "actions", "version", "age"]
+    if query.get("opened") is None:  # an opened case needs their room, and shows its own
+        shown += ["error", "cost"]
     columns = [ItemColumn(id="stage", head="stage", part="change", is_number=False, is_shown=True)]
     for id_ in below("value") + below("result"):
         head = id_.partition(".")[2] or id_
@@ -163,7 +167,7 @@ def case_columns(rows: Sequence[ItemTableRow], stage: str, sort: str) -> list[It
     for id_ in ("actions", "error", "cost", "version", "age"):
         if id_ in filled or id_ == "age":  # the page computes the age, which changes without an event
             is_number = id_ not in ("actions", "error")
-            columns.append(ItemColumn(id=id_, head=id_, part="steps", is_number=is_number, is_shown=True))
+            columns.append(ItemColumn(id=id_, head=id_, part="steps", is_number=is_number, is_shown=id_ in shown))
     return columns
 
 
@@ -183,7 +187,11 @@ def opened_case(case: Case) -> OpenedItem:
         "old": None,
         "actions": [],
         "warnings": [flag] if case.is_flagged else [],
-        "case": {"key": case.key, "stages": [_stage(case, name, name in with_steps) for name in case.stages]},
+        "case": {
+            "key": case.key,
+            "cost": dollars(case.cost) if case.cost else "",
+            "stages": [_stage(case, name, name in with_steps) for name in case.stages],
+        },
     }
 
 

@@ -140,6 +140,7 @@ class OpenedCase(TypedDict):
     """`key` is exact, for requests."""
 
     key: str
+    cost: str
     stages: list[CaseStage]
 
 

@@ -45,7 +45,7 @@ class CasePages:
             "first": first,
             "size": PAGE,
             "total": found.total,
-            "columns": case_columns(rows, stage, wanted.sort),
+            "columns": case_columns(rows, query),
             "rows": rows,
             "states": view.cases.counts,
             "tools": {},

@@ -90,7 +90,7 @@ function Opened({ of, page, close, acts }: OpenedProps) {
       <div class="item-title">
         <b>{title}</b>
         <StateSign state={of.state} />
-        <span class="dim">{STATES[of.state]?.word}</span>
+        <span class="dim">{[STATES[of.state]?.word, of.case?.cost].filter(Boolean).join(" · ")}</span>
         <button type="button" class="link" onClick={close}>
           Close
         </button>

@@ -60,7 +60,7 @@ function Search({ page, query, ask }: GridProps) {
   );
 }
 
-function Filters({ page: { states, changed, filters }, query, ask }: GridProps) {
+function Filters({ page: { states, changed, filters, is_queue }, query, ask }: GridProps) {
   const chosen = query.only ?? "";
   const all = Object.values(states).reduce((sum, some) => sum + some, 0);
   const chip = (only: string, text: string) => (
@@ -75,12 +75,13 @@ function Filters({ page: { states, changed, filters }, query, ask }: GridProps) 
     </button>
   );
   const offered = Object.entries(STATES).filter(([state]) => state === chosen || (states[state] ?? all) < all);
+  const label = (state: string, word: string) => (is_queue && state === "asking" ? "Asking" : word); // as in its rows
   const changes = typeof changed?.count === "number" ? `: ${count(changed.count)}` : "";
   return (
     <>
       {chip("", `All ${count(all)}`)}
       {Object.entries(filters).map(([only, label]) => chip(only, label))}
-      {offered.map(([state, { word }]) => chip(state, `${word} ${count(states[state] ?? 0)}`))}
+      {offered.map(([state, { word }]) => chip(state, `${label(state, word)} ${count(states[state] ?? 0)}`))}
       {changed && chip("changed", `Changed since v${changed.version}${changes}`)}
       {changed && changed.versions.length > 1 && chosen === "changed" && (
         <select
