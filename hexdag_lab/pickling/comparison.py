@@ -41,13 +41,15 @@ _handed_over = WeakValueDictionary[int, Any]()
 class Fact(NamedTuple):
     """What is known about the part at `path` of a global. It is stored with the code, and has no secret.
 
-    "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared."""
+    "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared.
+    `source` is the environment variable that has a model's name."""
 
     variable: str
     path: str
     kind: Literal["tool", "model", "address", "state"]
     shown: str
     digest: str
+    source: str = ""
 
 
 class CopyDifference(NamedTuple):
@@ -76,8 +78,23 @@ def facts_of(code: Any, setup: Any, is_copied: Callable[[ObjectPart], bool], reb
         for part in parts:
             fact = _fact_of(root.name, part, with_state=id(root.value) in rebuilt)
             if fact and (fact.kind == "tool" or configured.isdisjoint(id(one.value) for one in part.holders())):
-                facts.append(fact)
+                facts.append(_with_source(fact))
     return facts
+
+
+def _with_source(fact: Fact) -> Fact:
+    if fact.kind != "model":
+        return fact
+    return fact._replace(source=min(_variables_naming(fact.shown), default=""))
+
+
+def _variables_naming(model: str) -> set[str]:
+    """Return the environment variables with a model's name. Either may have a prefix, as in "openai/gpt-4o"."""
+
+    def ends_with(text: str, end: str) -> bool:
+        return bool(end) and f"/{text}".endswith((f"/{end}", f":{end}"))
+
+    return {name for name, value in os.environ.items() if ends_with(model, value) or ends_with(value, model)}
 
 
 def _is_entered(part: ObjectPart) -> bool:
@@ -158,7 +175,7 @@ def _differences(facts: list[Fact], copy: dict[str, ObjectPart]) -> Iterator[Cop
     for fact in facts:
         part = copy.get(fact.path)
         found = None if part is None else _fact_of(fact.variable, part, with_state=True)
-        if found == fact:
+        if found == fact._replace(source=""):
             continue
         if fact.kind == "tool":
             yield from _tool_differences(fact, found, copy)
@@ -177,10 +194,20 @@ def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDiffere
     if fact.kind == "address" and (variable := _variable_behind(shown, fact.shown)):
         return CopyDifference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
     text = f"`{fact.path}` is {shown} there, not {fact.shown}"
+    if fact.kind == "model" and (variable := _variable_behind_model(part.value, fact)):
+        return CopyDifference(f"{text}; if that is not intended, check the worker's {variable}", is_fatal=False)
     if shown == fact.shown:
         text = f"`{fact.path}` is another address at {shown}"
     may_be_set_on_first_use = part.value is None and part.name.startswith(("_", "last"))
     return CopyDifference(text, is_fatal=not may_be_set_on_first_use)
+
+
+def _variable_behind_model(model: Any, original: Fact) -> str:
+    """Return the variable that gives this worker another model, also by being unset; "" if there is none."""
+    unchanged = _variables_naming(original.shown)
+    if original.source and original.source not in unchanged:
+        return original.source
+    return min(_variables_naming(str(model or "")) - unchanged, default="")
 
 
 def _variable_behind(address: str, original: str) -> str:

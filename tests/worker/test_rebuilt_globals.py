@@ -174,6 +174,16 @@ def test_a_host_from_the_workers_environment_only_warns(cells, lab, monkeypatch)
         assert result(lab, names) == "small"
 
 
+@pytest.mark.parametrize("prefix", ["", "openai/"])
+@pytest.mark.parametrize(("here", "there"), [("large", "tiny"), ("", "tiny"), ("large", "")])
+def test_a_model_from_the_workers_environment_only_warns(cells, lab, monkeypatch, prefix, here, there):
+    monkeypatch.setenv("SHOP_LLM", here)
+    made = f"runner = Runner(model={prefix!r} + (os.getenv('SHOP_LLM') or 'small'))"
+    names = cells(made, SOLVE, f"def configure(): os.environ['SHOP_LLM'] = {there!r}")
+    with pytest.warns(UserWarning, match="the worker's SHOP_LLM"):
+        assert result(lab, names) == prefix + (there or "small")
+
+
 def test_other_state_that_is_lost_warns(cells, lab):
     with pytest.warns(UserWarning, match=r"`runner\.rows`.*setup="):
         result(lab, cells("runner = Runner()", "list(map(runner.insert, 'ab'));", SOLVE))
