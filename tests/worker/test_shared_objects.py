@@ -64,5 +64,19 @@ def test_counters_caches_and_collectors_stay_quiet(warnings_of, change):
     assert warnings_of(change) == []
 
 
-def test_items_that_take_turns_stay_quiet(warnings_of):
-    assert warnings_of("self.messages = [task]", concurrency=1) == []
+@pytest.mark.parametrize(
+    "change",
+    [
+        "self.messages = [task]",
+        "self.history = [{'role': 'user'} for _ in task]",
+        "self.answers.setdefault(len(task), []).append({'role': 'user'})",
+    ],
+)
+def test_items_that_take_turns_stay_quiet(warnings_of, change):
+    assert warnings_of(change, concurrency=1) == []
+
+
+@pytest.mark.parametrize("change", ["self.history.append(%s)", "self.history = [*self.history, %s]"])
+def test_items_that_take_turns_in_one_conversation_get_a_warning(warnings_of, change):
+    [warning] = warnings_of(change % "{'role': 'user'}", concurrency=1)
+    assert "share `agent`, which keeps its conversation" in warning

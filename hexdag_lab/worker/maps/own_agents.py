@@ -12,6 +12,7 @@ from ...core.runs.surroundings import RunNotice
 from ...pickling.ship import Loaded, is_async, load, traits_of
 from ..agent_node import Given
 from ..source import SourceText
+from .shared_objects import conversation_notice
 
 
 def with_own_agents(loaded: Loaded, code: bytes, task: Task, warn: Callable[[RunNotice], object]) -> Loaded:
@@ -25,9 +26,7 @@ def with_own_agents(loaded: Loaded, code: bytes, task: Task, warn: Callable[[Run
         return loaded
     in_turn = task.each.concurrency == 1  # these items may be meant as one conversation
     if in_turn or not traits.is_agent_copied or isinstance(loaded.fn, Given | SourceText):
-        text = f"the items of {task.node!r} share `{traits.agent}`, which keeps its conversation"
-        fix = "if they must not see each other's messages, create it inside the function"
-        warn(RunNotice(f"{task.node} shares {traits.agent}", f"{text}; {fix}"))
+        warn(conversation_notice(task.node, traits.agent))
         return loaded
 
     def own_function() -> Callable[..., Any]:

@@ -1,6 +1,7 @@
 """`SharedObjects`: notices that items which run at once change one global object, as they do an agent's messages.
 
 Counters and caches are harmless. So numbers and new keys do not count, nor does an attribute that is filled once.
+Between items that take turns, only a conversation that goes on counts.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ class SharedObjects:
         self._chances = 0
         self._globals: dict[str, ObjectPart] = {}
         self._known: dict[str, str] = {}  # by path
+        self._turns = 0
+        self._last_messages: dict[str, tuple[int, Any]] = {}  # by path: the length of a conversation, and its end
         with suppress(RuntimeError):  # another attempt changes them meanwhile
             for parts in walk_globals(function, _is_entered, MAX_PARTS):
                 if type(parts[0].value) is not FunctionType:
@@ -48,6 +51,7 @@ class SharedObjects:
             yield
         finally:
             self._look()
+            self._look_for_continued_chat()
             del self._running[list(map(id, self._running)).index(id(item))]
 
     def _look(self) -> None:
@@ -62,13 +66,35 @@ class SharedObjects:
                     del self._globals[name]
                     self._warn(_notice(self._node, name, changed.path))
 
+    def _look_for_continued_chat(self) -> None:
+        if len(self._running) > 1 or self._turns >= FIRST_LOOKS:
+            return
+        self._turns += 1
+        for name, root in list(self._globals.items()):
+            with suppress(RuntimeError):  # another attempt changes it at this moment
+                if any(map(self._is_continued, parts_of(root, _is_entered, MAX_PARTS))):
+                    del self._globals[name]
+                    self._warn(conversation_notice(self._node, name))
+
+    def _is_continued(self, part: ObjectPart) -> bool:
+        """Return whether a conversation has grown, and still has the last message of the item before."""
+        messages = part.value
+        if not is_conversation(messages) or self._has_own_key(part):
+            return False
+        count, last = self._last_messages.get(part.path, (0, None))
+        self._last_messages[part.path] = len(messages), messages[-1]
+        return 0 < count < len(messages) and messages[count - 1] is last
+
+    def _has_own_key(self, part: ObjectPart) -> bool:
+        return any(one.path.endswith("]") and one.path not in self._known for one in (part, *part.holders()))
+
     def _has_changed(self, part: ObjectPart) -> bool:
         content = _content(part.value)
         before = self._known.get(part.path)
         if not content or content == before or not _is_working_state(part):
             return False
-        if any(one.path.endswith("]") and one.path not in self._known for one in (part, *part.holders())):
-            return False  # under a key of its own
+        if self._has_own_key(part):
+            return False
         self._known[part.path] = content
         return bool(before) or is_conversation(part.value) or self._holds_item(part.value)
 
@@ -112,6 +138,13 @@ def _is_working_state(part: ObjectPart) -> bool:
     if all(is_own_code(type(owner)) for owner in owners):
         return True
     return "._" not in part.path and not any(map(library_of, owners))
+
+
+def conversation_notice(node: str, name: str) -> RunNotice:
+    """Return the warning that each item of a map continues the conversation of those before it."""
+    text = f"the items of {node!r} share `{name}`, which keeps its conversation"
+    fix = "if they must not see each other's messages, create it inside the function"
+    return RunNotice(f"{node} shares {name}", f"{text}; {fix}")
 
 
 def _notice(node: str, name: str, path: str) -> RunNotice:
