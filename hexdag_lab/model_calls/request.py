@@ -25,6 +25,8 @@ MIN_SECRET_LENGTH = 8  #: a shorter key is a stand-in such as "none", and maskin
 _NAME_OF_SECRET = re.compile("auth|key|password|secret|sig|token", re.IGNORECASE)
 _WORD = re.compile("[A-Za-z][a-z]{,11}|[A-Z]{,12}|token-abc123")  # the last is from vLLM's manual
 _SORTED_JSON = json.JSONEncoder(sort_keys=True, check_circular=False)
+#: magentic replaces the id of each tool call with nine random hex digits, so no request would ever be replayed.
+_RANDOM_CALL_ID = re.compile(r'"tool_(?:call|use)_id": ("[0-9a-f]{9}")')
 _GZIP = b"\x1f\x8b"
 MAX_UNPACKED_BYTES = 100_000_000  #: of a compressed request; no provider takes more
 ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
@@ -149,7 +151,10 @@ class ModelRequest:
     def unordered_digest(self) -> str:
         """Return a digest that is the same for any order of the keys."""
         parts = [self.address, self.parameters, self.option_headers, self.body]
-        return sha256(_SORTED_JSON.encode(parts).encode()).hexdigest()
+        text = _SORTED_JSON.encode(parts)
+        for number, call_id in enumerate(_RANDOM_CALL_ID.findall(text)):
+            text = text.replace(f'id": {call_id}', f'id": #{number}')
+        return sha256(text.encode()).hexdigest()
 
     def most_usage(self) -> TokenUsage:
         """Return the tokens to reserve. A token has at least one byte."""
