@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -48,6 +49,16 @@ registry = _Registry()
 
 def configure(*given, **options):
     _inner.update(options)
+
+def set_tracking_uri(uri):
+    _keep(uri)
+
+def _keep(uri):
+    global api_base
+    api_base = uri
+
+def use_model(name):
+    Settings._llm = Model(name)
 
 def send():
     return "sent"
@@ -255,6 +266,7 @@ found.append(first.wait(90)["has_session"])
     found, warnings = run_program(tmp_path, program, workers=1)
     assert found == [True, False, True]
     assert "do not see" not in warnings
+    assert warnings.count("setup=prepare") == 1  # for the node without it
 
 
 @pytest.mark.slow
@@ -271,3 +283,79 @@ found = run(names)
     found, warnings = run_program(tmp_path, program, workers=1)
     assert found == ["mine"]
     assert "settings of vendor (registry.register)" in warnings
+
+
+@pytest.mark.slow
+def test_settings_made_through_a_parameter_setattr_or_exec_arrive_or_warn(tmp_path):
+    program = """
+def prepare(library, *, settings):
+    settings.llm = library.Model("mine")
+    choose("b", library)
+
+def choose(mode, target):
+    setattr(target, "mode", mode)
+
+prepare(vendor, settings=Settings)
+vars(flags).update(fast=True)
+text = "vendor.region = 'eu'"
+exec(text)
+exec(f"vendor.retries = {1 + 2}")
+with open("tiers.py") as file:
+    exec(file.read())
+found = [dict(look()), run(look)]
+print("so far", file=sys.stderr)
+# %%
+for name, value in json.loads('{"api_base": "mine"}').items():
+    setattr(vendor, name, value)
+exec(f"flags.{name} = 1")
+run(look)
+"""
+    (here, there), warnings = run_program(tmp_path, program, as_cells=True, workers=1)
+    assert there == here
+    before, after = warnings.split("so far")
+    assert "do not see" not in before
+    assert "vendor (setattr)" in after
+    assert "vendor (flags.setattr)" in after
+
+
+@pytest.mark.slow
+def test_what_calls_have_set_on_a_worker_stays_with_their_run(tmp_path):
+    program = """
+def prepare():
+    vendor.set_tracking_uri("mine")
+    vendor.configure("by position", lm="mine")
+    for name, value in json.loads('{"fast": true}').items():
+        setattr(flags, name, value)
+
+def choose():
+    vendor.use_model("mine")
+    return vendor.seen()
+
+found = [run(look), run(choose, setup=prepare), run(look)]
+"""
+    (before, configured, after), warnings = run_program(tmp_path, program, workers=1)
+    assert configured == before | {"base": "mine", "lm": "mine", "llm": "mine", "fast": True}
+    assert after == before
+    assert "setup=" not in warnings
+
+
+@pytest.mark.slow
+def test_a_setup_spares_only_its_own_node_the_warning(tmp_path):
+    program = """
+def prepare():
+    vendor.set_tracking_uri("mine")
+
+import shop
+def other(): pass
+def prepare_more(): prepare()
+def indirect(): return shop.seen()
+def unrelated(): return 1
+def prepared(): return vendor.api_base
+def prepared_otherwise(): return vendor.api_base
+
+prepare()
+found = [run(prepared, setup=prepare), run(look, setup=prepare_more)]
+found += [run(prepared_otherwise, setup=other), run(unrelated), run(indirect)]
+"""
+    _, warnings = run_program(tmp_path, program, workers=1)
+    assert re.findall(r"node '(\w+)'.*setup=prepare", warnings) == ["prepared_otherwise", "indirect"]

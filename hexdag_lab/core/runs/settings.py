@@ -52,7 +52,8 @@ class AssignedSetting:
         in_place: Whether a container was changed, and not replaced.
         importers: The user's modules that assign the place when they are imported.
         by_program: Whether anything else has assigned it.
-        by_setup: Whether a node's `setup=` assigns it.
+        setups: The names of the functions for `setup=` that assign it.
+        is_setter: Whether the place is a function whose effect a worker undoes.
     """
 
     place: SettingPlace
@@ -66,7 +67,8 @@ class AssignedSetting:
     in_place: bool = False
     importers: tuple[str, ...] = ()
     by_program: bool = False
-    by_setup: bool = False
+    setups: tuple[str, ...] = ()
+    is_setter: bool = False
 
     @property
     def needs_own_worker(self) -> bool:

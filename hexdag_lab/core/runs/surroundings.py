@@ -104,7 +104,7 @@ class RunNotice:
 
 def _is_made_there(setting: AssignedSetting, worker: WorkerSurroundings) -> bool:
     is_imported = any(_mark("import", name) in worker.marks for name in setting.importers)
-    return setting.by_setup or (is_imported and not setting.by_program)
+    return bool(setting.setups) or (is_imported and not setting.by_program)
 
 
 def lost_settings(places: Iterable[SettingPlace]) -> Iterator[RunNotice]:

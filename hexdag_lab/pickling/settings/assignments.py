@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import linecache
 import re
 import sys
 import threading
@@ -16,6 +17,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 from importlib.util import resolve_name
+from io import TextIOWrapper
+from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
@@ -24,10 +27,12 @@ from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import is_library_file
 from ...core.runs.settings import SettingPlace
 from . import effects
-from .effects import CALLED, Chain, CodeEffects
+from .call_state import SETTER
+from .effects import CALLED, COMPUTED, Chain, CodeEffects
 from .library_globals import home_of
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read
 
+MAX_ARGUMENT_DEPTH = 2  #: as in `prepare(vendor.config.http)`; a recursive function would go on forever
 #: Functions whose effect stays inside their library. Those for plots, seeds and logs are not worth a warning.
 _CONFIGURES = re.compile(r"configure|set_(global_\w+|\w*(key|url|uri|base|host|endpoint|provider|client))")
 #: The same for the methods of a library's global object.
@@ -43,9 +48,13 @@ class SettingAssignment:
     is_call: bool = False
     in_place: bool = True
     by_program: bool = False
-    by_setup: bool = False
     by_function: bool = False
     importers: set[str] = field(default_factory=set)
+    setups: set[str] = field(default_factory=set)
+
+    @property
+    def by_setup(self) -> bool:
+        return bool(self.setups)
 
     @property
     def has_run(self) -> bool:
@@ -59,7 +68,9 @@ class _SettingsScope(NamedTuple):
     local: Mapping[str, SettingPlace | None]
 
 
-# Who runs some code, if not the import of a module
+_GivenPlace = tuple[str, SettingPlace] | None  #: a parameter, and the imported thing that a call passes for it
+
+# Who runs some code, if not the import of a module. The function's name follows `_SETUP`.
 _PROGRAM, _SETUP, _NOBODY = "__main__", "<setup>", "<nobody>"
 
 
@@ -69,8 +80,10 @@ class Assignments:
     def __init__(self, own: Mapping[str, ModuleType]) -> None:
         self.places: dict[SettingPlace, SettingAssignment] = {}
         self._own = own
-        self._seen: set[tuple[CodeType, str, SettingPlace | None]] = set()
-        self._called: list[tuple[CodeType, dict[str, Any], str, SettingPlace | None]] = []
+        self._seen: set[tuple[CodeType, str, _GivenPlace]] = set()
+        self._executed: set[tuple[str, str]] = set()
+        self._called: list[tuple[CodeType, dict[str, Any], str, _GivenPlace]] = []
+        self._setters: list[SettingPlace] = []
         self._origins = NameOrigins(own)
         main = attributes_of(sys.modules.get("__main__"))
         if not is_library_file(str(main.get("__file__"))):
@@ -83,23 +96,24 @@ class Assignments:
                 self._search_function(frame.f_code, frame.f_globals, _PROGRAM, None)
         for call in self._called:  # grows during the loop; a large project would exceed the limit of recursion
             self._search_function(*call)
+        for place in self._setters:  # last, because the program may have replaced such a function
+            self.places.setdefault(place, SettingAssignment(is_call=True))
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
         for text in texts_of(names):
             self._search(effects.of_text(text, runner == _PROGRAM), _SettingsScope(names, {}), runner)
 
-    def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, owner: SettingPlace | None) -> None:
-        if is_library_file(code.co_filename) or (code, runner, owner) in self._seen:
+    def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, given: _GivenPlace) -> None:
+        if is_library_file(code.co_filename) or (code, runner, given) in self._seen:
             return
-        self._seen.add((code, runner, owner))
+        self._seen.add((code, runner, given))
         body = effects.of_function(code)
-        scope = self._enter(body, _SettingsScope(names, dict.fromkeys(code.co_freevars)))
-        if owner is not None and code.co_argcount:
-            scope = _SettingsScope(names, {**scope.local, code.co_varnames[0]: owner})
-        self._search(body, scope, runner)
+        self._search(body, self._enter(body, _SettingsScope(names, dict.fromkeys(code.co_freevars)), given), runner)
 
-    def _enter(self, body: CodeEffects, outer: _SettingsScope) -> _SettingsScope:
+    def _enter(self, body: CodeEffects, outer: _SettingsScope, given: _GivenPlace = None) -> _SettingsScope:
         local = {**outer.local, **dict.fromkeys(body.local)}
+        if given is not None:
+            local.update([given])
         local |= {name: _absolute(place, outer.names) for name, place in body.imports.items()}
         scope = _SettingsScope(outer.names, local)
         for name, chain in body.aliases.items():
@@ -108,17 +122,46 @@ class Assignments:
         return scope
 
     def _search(self, body: CodeEffects, scope: _SettingsScope, runner: str) -> None:
-        for chain in (*body.changes, *_computed_changes(body, scope.names)):
-            place = self._place_of(chain, scope)
-            if place is not None and place.path and not self._is_internal(place, chain, scope, runner):
-                self._note(place, runner).in_place &= chain.in_place
+        for chain in (*body.changes, *self._computed_changes(body, scope)):
+            self._note_change(chain, scope, runner)
         for chain in body.setups:
             self._follow(chain, scope, _SETUP)
-        for chain in body.calls if runner != _NOBODY else ():
-            self._follow(chain, scope, runner)
+        for chain in body.calls:
+            self._note_setter(chain, scope, runner)
+            if runner != _NOBODY:
+                self._follow(chain, scope, runner)
+        for text in _executed_texts(body, scope.names):
+            if (text, runner) not in self._executed:
+                self._executed.add((text, runner))
+                executed = effects.of_text(text, runner == _PROGRAM)
+                self._search(executed, self._enter(executed, scope), runner)
         for function in body.functions:
-            if function.changes or function.functions or function.setups:
+            if function.changes or function.functions or function.setups or any(map(_is_setter, function.calls)):
                 self._search(function, self._enter(function, scope), _NOBODY)
+
+    def _note_change(self, chain: Chain, scope: _SettingsScope, runner: str) -> None:
+        place = self._place_of(chain, scope)
+        if place is None or not place.path or self._is_internal(place, chain, scope, runner):
+            return
+        if place.name != COMPUTED:
+            self._note(place, runner).in_place &= chain.in_place
+        elif place.module not in self._own:  # the plain state of those travels anyway
+            self._note(place, runner).is_call = True
+
+    def _computed_changes(self, body: CodeEffects, scope: _SettingsScope) -> Iterator[Chain]:
+        """For `setattr(owner, name, …)`, try the words of its statement. If none fits, the name is `COMPUTED`."""
+        for owner, statement in body.computed:
+            if place := self._place_of(owner, scope):
+                words = _words_of(statement, scope.names)
+                if all(value_at(place.below(word)) is MISSING for word in words):
+                    words.append(COMPUTED)
+                yield from (Chain(owner.root, (*owner.path, word)) for word in words)
+
+    def _note_setter(self, call: Chain, scope: _SettingsScope, runner: str) -> None:
+        """Note a call that a worker may make, and has to undo for the next run."""
+        place = self._place_of(call, scope) if runner != _PROGRAM and _is_setter(call) else None
+        if place is not None and place.path and place.module not in self._own and CALLED not in place.path:
+            self._setters.append(place)
 
     def _is_internal(self, place: SettingPlace, chain: Chain, scope: _SettingsScope, runner: str) -> bool:
         """Whether a module only builds itself, or fills a cache of its own."""
@@ -132,8 +175,8 @@ class Assignments:
         assignment = self.places.setdefault(place, SettingAssignment())
         if runner == _PROGRAM:
             assignment.by_program = True
-        elif runner == _SETUP:
-            assignment.by_setup = True
+        elif runner.startswith(_SETUP):
+            assignment.setups.add(runner.removeprefix(_SETUP) or place.name)
         elif runner == _NOBODY:
             assignment.by_function = True
         else:
@@ -161,14 +204,36 @@ class Assignments:
             function = _peek(scope.names.get(call.root), SettingPlace("", call.path))
         else:
             return
+        arguments = {key: self._argument_place(chain, scope) for key, chain in call.arguments}
+        self._add_call(function, owner, arguments, runner)
+
+    def _argument_place(self, argument: Chain, scope: _SettingsScope) -> SettingPlace | None:
+        """Return the place of a module, or of something in a library. The user's own objects are mostly data."""
+        place = self._place_of(argument, scope)
+        if place is None or argument.in_place or len(place.path) > MAX_ARGUMENT_DEPTH:
+            return None
+        return None if place.module in self._own and place.path else place
+
+    def _add_call(
+        self, function: Any, owner: SettingPlace | None, arguments: Mapping[Any, SettingPlace | None], runner: str
+    ) -> None:
+        """Have a function searched, and once more for each imported thing that it gets."""
+        first = 0
         if type(function) is MethodType:
             function = function.__func__
-        else:
-            owner = None
-        if type(function) is FunctionType:
-            for each in (function, vars(function).get("__wrapped__")):
-                if type(each) is FunctionType:
-                    self._called.append((each.__code__, each.__globals__, runner, owner))
+            first = -1  # `self` comes before the call's first argument
+            arguments = {**arguments, first: owner}
+        if type(function) is not FunctionType:
+            return
+        if runner == _SETUP:
+            runner += function.__name__
+        for each in (function, vars(function).get("__wrapped__")):
+            if type(each) is FunctionType:
+                code = each.__code__
+                self._called.append((code, each.__globals__, runner, None))
+                for position, name in enumerate(inspect.getargs(code).args, first):
+                    if place := arguments.get(name) or arguments.get(position):
+                        self._called.append((code, each.__globals__, runner, (name, place)))
 
     def _place_of(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
         if chain.root in scope.local:
@@ -269,17 +334,41 @@ def _may_assign(text: str) -> bool:
     return not set(_ASSIGNS.findall(text)).isdisjoint(imported) or bool(_RUNS_ON_IMPORT.search(text))
 
 
-def _computed_changes(body: CodeEffects, names: dict[str, Any]) -> Iterator[Chain]:
-    """For `setattr(owner, name, …)`, try the words of its statement, and the keys of the dicts that it reads."""
-    for owner, statement in body.computed:
-        words: list[Any] = []
-        for node in ast.walk(statement):
-            match node:
-                case ast.Constant(str(word)) | ast.keyword(str(word)):
-                    words.append(word)
-                case ast.Name(name) if type(names.get(name)) in (*CONTAINERS, tuple):
-                    words += names[name]
-        yield from (Chain(owner.root, (*owner.path, word)) for word in words if type(word) is str)
+def _is_setter(call: Chain) -> bool:
+    name = call.path[-1] if call.path else call.root
+    return not call.in_place and SETTER.fullmatch(str(name)) is not None
+
+
+def _words_of(statement: ast.stmt, names: dict[str, Any]) -> list[str]:
+    """Return the strings and keywords of a statement, and the strings in the containers that it reads."""
+    words: list[Any] = []
+    for node in ast.walk(statement):
+        match node:
+            case ast.Constant(str(word)) | ast.keyword(str(word)):
+                words.append(word)
+            case ast.Name(name) if type(names.get(name)) in (*CONTAINERS, tuple):
+                words += names[name]
+    return [word for word in words if type(word) is str]
+
+
+def _executed_texts(body: CodeEffects, names: dict[str, Any]) -> Iterator[str]:
+    """Yield what `exec` may have run: the strings of its statement, and the Python files that it names."""
+    for node in (node for statement in body.executed for node in ast.walk(statement)):
+        match node:
+            case ast.Constant(str(text)):
+                pass
+            case ast.Name(name) if issubclass(type(names.get(name)), str | Path):
+                text = str(names[name])
+            case ast.Name(name) if type(names.get(name)) is TextIOWrapper:
+                text = str(getattr(names[name], "name", ""))
+            case ast.JoinedStr(parts):
+                text = "".join(str(part.value) if isinstance(part, ast.Constant) else COMPUTED for part in parts)
+            case _:
+                continue
+        if text.endswith(".py"):
+            linecache.checkcache(text)
+            text = "".join(linecache.getlines(text))
+        yield text
 
 
 def _absolute(place: SettingPlace, names: dict[str, Any]) -> SettingPlace:

@@ -15,18 +15,20 @@ from ...core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
 from ...core.runs.settings import PathStep, SettingPlace
 
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
+COMPUTED = "setattr"  #: the step of an attribute whose name the text does not tell
 _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
 
 
 class Chain(NamedTuple):
     """A variable and a path from it. `in_place`: the container at its end is changed.
 
-    `keywords` are those of a call that has no other arguments."""
+    `keywords` are those of a call that has no other arguments. `arguments` are by position or keyword."""
 
     root: str
     path: tuple[PathStep, ...] = ()
     in_place: bool = False
     keywords: tuple[str | None, ...] = ()
+    arguments: tuple[tuple[int | str | None, Chain], ...] = ()
 
 
 def _chain(node: ast.AST) -> Chain | None:
@@ -57,6 +59,7 @@ class CodeEffects:
 
     Attributes:
         computed: The owners in `setattr(owner, name, …)` with a computed name, each with its whole statement.
+        executed: The statements that call `exec`, and those that bind the variables which they read.
         imports: The places of imported names. A relative module begins with its dots.
         aliases: What `name = a.b` has bound.
         local: The variables of the function.
@@ -69,16 +72,19 @@ class CodeEffects:
         self.calls: list[Chain] = []
         self.setups: list[Chain] = []
         self.computed: list[tuple[Chain, ast.stmt]] = []
+        self.executed: list[ast.stmt] = []
         self.imports: dict[str, SettingPlace] = {}
         self.aliases: dict[str, Chain] = {}
         self.functions: list[CodeEffects] = []
         self._bound: set[str] = set()
+        self._binders: dict[str, ast.stmt] = {}
         self._global: set[str] = set()
         self._counted: set[str] = set()
         for statement in statements:
             for node in run_at_once(statement):
                 self._note_name(node)
-                self._note_change(node, statement)
+                self._note_change(node)
+                self._note_indirect_change(node, statement)
         self.changes += [Chain(name) for name in sorted((self._global & self._bound) - self._counted)]
         self.local = (self._bound | _parameters(arguments)) - self._global if arguments else set[str]()
 
@@ -102,7 +108,21 @@ class CodeEffects:
             case ast.FunctionDef() | ast.AsyncFunctionDef():
                 self.functions.append(CodeEffects(node.body, node.args))
 
-    def _note_change(self, node: ast.AST, statement: ast.stmt) -> None:
+    def _note_indirect_change(self, node: ast.AST, statement: ast.stmt) -> None:
+        match node:
+            case ast.Call(ast.Name("setattr"), [owner, ast.Constant(name), _]) if chain := _chain(owner):
+                self.changes.append(chain._replace(path=(*chain.path, str(name))))
+            case ast.Call(ast.Name("setattr"), [owner, _, _]) if chain := _chain(owner):
+                self.computed.append((chain, statement))
+            case ast.Attribute(ast.Call(ast.Name("vars"), [owner]), "update") if chain := _chain(owner):
+                self.computed.append((chain, statement))
+            case ast.Call(ast.Name("exec")):
+                self.executed.append(statement)
+                self.executed += [self._binders[name.id] for name in name_nodes(node) if name.id in self._binders]
+            case ast.Name(variable, ast.Store()):
+                self._binders[variable] = statement
+
+    def _note_change(self, node: ast.AST) -> None:
         match node:
             case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) if chain := _chain(node):
                 self.changes.append(chain)
@@ -111,19 +131,23 @@ class CodeEffects:
             case ast.AugAssign(ast.Name(name)):
                 self._counted.add(name)
                 self.changes.append(Chain(name, in_place=True))
-            case ast.Call(ast.Name("setattr"), [owner, attribute, _]) if chain := _chain(owner):
-                if isinstance(attribute, ast.Constant):
-                    self.changes.append(chain._replace(path=(*chain.path, str(attribute.value))))
-                else:
-                    self.computed.append((chain, statement))
             case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():  # as in `@registry.register`
                 self.calls += [chain for chain in map(_chain, node.decorator_list) if chain and chain.path]
             case ast.Call(called, positional, keywords) if chain := _chain(called):
                 names = () if positional else tuple(keyword.arg for keyword in keywords)
-                self.calls.append(chain._replace(keywords=names))
+                self.calls.append(chain._replace(keywords=names, arguments=tuple(_arguments_of(node))))
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
                     path = chain.path if chain.in_place else chain.path[:-1]
                     self.changes.append(Chain(chain.root, path, in_place=True))
+
+
+def _arguments_of(call: ast.Call) -> Iterator[tuple[int | str | None, Chain]]:
+    for position, value in enumerate(call.args):
+        if chain := _chain(value):
+            yield position, chain
+    for keyword in call.keywords:
+        if chain := _chain(keyword.value):
+            yield keyword.arg, chain
 
 
 def _parameters(arguments: ast.arguments) -> set[str]:

@@ -223,7 +223,9 @@ class AttemptRunner:
                 if has_files
                 else sent_modules(scope, files, partial(prepare_sent, None), is_whole=bool(held))
             ):
-                return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)
+                return execute_watched(
+                    task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins, wanted=wanted
+                )
         finally:
             self._leave(world.seat)
 

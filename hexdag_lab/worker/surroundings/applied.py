@@ -19,7 +19,8 @@ from ...import_hooks import after_imports
 from ...pickling import module_files
 from ...pickling.sent_modules import SentModules
 from ...pickling.settings import module_state
-from ...pickling.settings.effects import CALLED
+from ...pickling.settings.call_state import snapshot_attributes, snapshot_call
+from ...pickling.settings.effects import CALLED, COMPUTED
 from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, backing_field, read, write
 from ...pickling.ship import unpack
 from .. import model_settings
@@ -184,6 +185,10 @@ def snapshot(module: ModuleType, setting: AssignedSetting) -> Callable[[], None]
     """Return a function that gives a place its present value again."""
     *path, step = setting.place.path
     owner = read(module, path)
+    if setting.is_setter and step == COMPUTED:
+        return snapshot_attributes(owner)
+    if setting.is_setter:
+        return snapshot_call(read(owner, [step]), setting.place.package)
     step = backing_field(owner, step) or step
     value = read(owner, [step])
     if isinstance(owner, type) and step not in vars(owner):  # it is inherited

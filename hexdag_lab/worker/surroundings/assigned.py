@@ -23,7 +23,8 @@ from ...core.dag.code.own_code import THIS
 from ...core.runs.settings import AssignedSetting, SettingPlace, without_secret
 from ...pickling.pickler import Pickler
 from ...pickling.settings.assignments import Assignments, SettingAssignment, is_cached_result, value_at
-from ...pickling.settings.effects import CALLED
+from ...pickling.settings.call_state import SETTER
+from ...pickling.settings.effects import CALLED, COMPUTED
 from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in
 from ...pickling.ship import own_modules, pack_value
 from .. import model_settings
@@ -55,7 +56,8 @@ def read(known: Iterable[AssignedSetting] = ()) -> tuple[AssignedSetting, ...]:
     for place, how in places.items():
         if not _OF_THE_PROCESS.match(str(place)) and (setting := _setting(place, how, place.module in own)):
             settings.append(setting)
-    return tuple(sorted(settings, key=lambda setting: len(setting.place.path)))
+    # Setters come first, so that what a worker has put aside for them does not replace a newer value.
+    return tuple(sorted(settings, key=lambda setting: (not setting.is_setter, len(setting.place.path))))
 
 
 def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> AssignedSetting | None:
@@ -66,13 +68,13 @@ def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> Assig
         in_place=how.in_place,
         importers=importers,
         by_program=how.by_program,
-        by_setup=how.by_setup,
+        setups=tuple(sorted(how.setups)),
     )
     lost = replace(blank, is_lost=how.has_run and not how.by_setup)
     if CALLED in place.path:
         return lost if is_cached_result(place) else None
     if how.is_call:
-        return None if place.package in ("agents", *sys.stdlib_module_names) else lost  # see `model_settings`
+        return _setting_of_call(lost)
     value = value_at(place) if how.has_run else MISSING
     if value is MISSING:
         return None if is_own else blank
@@ -93,6 +95,20 @@ def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> Assig
         return replace(blank, data=data, shown=_shown_object(value), is_patch=type(value) is FunctionType)
     except Exception:  # pickles run users' code
         return lost
+
+
+def _setting_of_call(lost: AssignedSetting) -> AssignedSetting | None:
+    place = lost.place
+    copied = model_settings.read().get(place.package, {})  # these are also undone there
+    if place.package in sys.stdlib_module_names or place.name in copied:
+        return None
+    if place.package == "agents":
+        return AssignedSetting(place, is_setter=True)
+    if place.package in ("pandas", "sklearn"):  # `settings` resets their options
+        return lost
+    if place.name == COMPUTED:
+        return replace(lost, is_setter=not copied)
+    return replace(lost, is_setter=SETTER.fullmatch(place.name) is not None)
 
 
 def _shown_object(value: Any) -> str:

@@ -17,12 +17,14 @@ from ...core.dag.code.identity.reading import Reading, is_plain
 from ...core.dag.code.references import globals_of, module_of, own_variables
 from ...core.machine.messages import Failed, Message, Succeeded
 from ...core.runs.attempt import Task
-from ...core.runs.surroundings import RunNotice
-from ...pickling.ship import Loaded, RunCode, load, run_code
+from ...core.runs.surroundings import RunNotice, Surroundings
+from ...pickling import module_files
+from ...pickling.ship import Loaded, RunCode, load, modules_in, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..process.slots import CodeHabits
 from ..queues.walker import walk
+from .drift import searchable
 from .generators import DrawWatch, References
 from .notices import notices_to, warn_user
 
@@ -42,9 +44,11 @@ def execute_watched(
     scope: str,
     alone: bool,
     joins: bool = False,
+    wanted: Surroundings | None = None,
 ) -> AttemptOutcome:
     """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process, except
-    for attempts of the same run that share a slot. `joins`: some of those are running.
+    for attempts of the same run that share a slot. `joins`: some of those are running. `wanted`: the run's
+    surroundings, if this worker has taken them.
 
     An attempt of a notebook that is alone leaves no changed globals to the next one."""
     draws = DrawWatch(alone and not joins)
@@ -56,6 +60,10 @@ def execute_watched(
             world.seat.habits = partial(_habits_of, loaded.fn)
         if alone and task.in_notebook:
             variables.watch(loaded)
+        if wanted is not None:
+            node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
+            for notice in _missing_setups(wanted, node, loaded, data):
+                say(notice)
 
     def say_notices_first(message: Message) -> None:
         if type(message) is Succeeded:
@@ -78,6 +86,18 @@ def execute_watched(
         if world.seat is not None:
             world.seat.habits = CodeHabits  # an open connection may keep the seat, and must not keep the code
         variables.end()
+
+
+def _missing_setups(wanted: Surroundings, node: str, loaded: Loaded, data: bytes) -> Iterator[RunNotice]:
+    """Yield a notice for each setting that the program has, but a worker gets only from another node's `setup=`."""
+    for setting in wanted.assigned:
+        is_left_to_setup = setting.setups and setting.by_program and not setting.data
+        if not is_left_to_setup or getattr(loaded.setup, "__name__", "") in setting.setups:
+            continue
+        if setting.place.package.encode() in searchable([data], module_files.loads(modules_in(data))):
+            text = f"node {node!r} may run without this program's setting {setting.place}"
+            fix = f"give it setup={setting.setups[0]} too, or call that function in its own setup"
+            yield RunNotice(f"{node} lacks {setting.setups}", f"{text}; {fix}")
 
 
 def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
