@@ -10,6 +10,7 @@ import csv
 import io
 import json
 import re
+import unicodedata
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
@@ -27,6 +28,7 @@ MAX_TITLE_ROWS = 20  #: above the header
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"PAR1")
 _WHOLE_NUMBER = re.compile(r"0*(\d+?)(?:[.,]0+)?")
 _ROUNDED_NUMBER = re.compile(r"\d(?:[.,]\d+)?[Ee]\+\d+")
+_TOTAL = re.compile(r"(grand |sub-?)?totals?:?|(sum|summe|gesamt|ergebnis|totale|totaal):?", re.IGNORECASE)
 
 PlacedRecords = Iterator[tuple[str, Any]]
 
@@ -44,20 +46,24 @@ def read_cases(path: Path, key: Sequence[str], encoding: str | None = None) -> d
 
 
 def check_spelling(keys: Collection[str], known: Collection[str]) -> None:
-    """Raise `SchemaError` for a key that a spreadsheet may have rewritten, since its case would be handled twice."""
+    """Raise `SchemaError` for a key that a spreadsheet may have added, or rewritten so that its case runs twice."""
     fix = "Save that column as text, or pass --exact-keys if it is a new case. No case was added"
-    spellings = {_without_zeros(key): key for key in known if key not in keys}
+    spellings = {_plain_spelling(key): key for key in known if key not in keys}
     for key in keys:
         if key in known:
             continue
+        if _TOTAL.fullmatch(key):
+            advice = "Delete that row, or pass --exact-keys if it is a case. No case was added"
+            raise SchemaError(f"the key {key} looks like a row of totals. {advice}")
         if any(map(_ROUNDED_NUMBER.fullmatch, key.split("/"))):
             raise SchemaError(f"the key {key} looks like a number that a spreadsheet has rounded. {fix}")
-        if (other := spellings.get(_without_zeros(key))) is not None:
+        if (other := spellings.get(_plain_spelling(key))) is not None:
             raise SchemaError(f"the key {key} looks like {other}, which the queue has already. {fix}")
 
 
-def _without_zeros(key: str) -> str:
-    return "/".join(match[1] if (match := _WHOLE_NUMBER.fullmatch(part)) else part for part in key.split("/"))
+def _plain_spelling(key: str) -> str:
+    parts = unicodedata.normalize("NFKC", key).split("/")  # no-break spaces and full-width digits
+    return "/".join(match[1] if (match := _WHOLE_NUMBER.fullmatch(part)) else part for part in parts)
 
 
 def _decode(data: bytes, encoding: str | None) -> str:

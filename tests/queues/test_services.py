@@ -100,6 +100,19 @@ def test_a_standby_polls_and_works_on_while_no_notebook_is_open(request, tmp_pat
     assert audit(store, "desk").findings == ()
 
 
+def test_a_service_is_not_idle_between_two_polls(tmp_path, book, sqlite):
+    @hx.node
+    def tickets(book):
+        write(book, "poll")
+        return {"A": 1} if len(lines(book, "poll")) > 3 else {}
+
+    with hx.Lab(pool="inline", store=sqlite, owner=ME) as lab:
+        open_desk(lab, book, tickets, solve, every=2)
+    with served(tmp_path, sqlite, ("--pool", "inline", "--idle", "0.5"), ()) as serve:
+        serve("up")
+        wait_for_line(book, "refund A")
+
+
 @pytest.mark.server
 def test_cases_outlast_a_crash_of_redis(book, redis):
     with hx.Lab(pool="inline", store=redis.url, owner=ME) as lab:

@@ -75,6 +75,16 @@ def test_cases_that_are_added_without_a_leader_wait_for_one(restartable, command
     assert list(restartable.restart(desk).wait(PATIENCE)["reply"]) == ["007", "17.0", "7"]
 
 
+@pytest.mark.parametrize("key", ["Total", "Grand Total", "SUM:", "T\xa01", "\uff17"])
+def test_a_key_that_a_spreadsheet_has_made_needs_to_be_confirmed(restartable, command, tmp_path, key):
+    restartable.lab.queue("desk", graph()).add({"T 1": 0, "7": 0}, done=True)
+    restartable.lab.close()
+    add = f"add desk cases.csv --key id --by {ME}"
+    (tmp_path / "cases.csv").write_text(f"id,amount\nTotal Ltd,40\n{key},40\n", "utf-8")
+    assert "Total Ltd" not in command(add, code=2)
+    assert "2 cases added" in command(f"{add} --exact-keys")
+
+
 def test_a_stopped_queue_is_reverted_before_any_case_gets_the_bad_version(restartable, command, tmp_path):
     desk = restartable.lab.queue("desk", graph())
     restartable.lab.queue("desk", graph("b")).inbox()[0].vote(ME, "approve")
