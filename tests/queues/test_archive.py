@@ -15,13 +15,19 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.queues.archive import settled_cases
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.runtime.journal import event_pages, snapshots
+from hexdag_lab.runtime.journal.journal import Past
 from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.runtime.publish import past_cases
 from hexdag_lab.runtime.publish.call_context import conversation_before
+from hexdag_lab.views.model import replay
 from hexdag_lab.views.session.case_pages import CasePages
 from tests.model_calls.billing import MODELS, Model, ask
 from tests.queues import test_disk
 from tests.queues.walking import ME, PATIENCE, lines, mail, open_desk, refund, request_of, wait_for_line, write
+from tests.runtime.kit import until
+from tests.views.screens import Screen
 
 
 @hx.tool
@@ -138,6 +144,58 @@ def test_nothing_but_small_rows_stays(desk):
     left = [state.queue.cases, state.steps.entries, state.steps.by_key, state.ledger.entries, state.ledger.answers]
     left += [part for node in state.steps.nodes.values() for part in (node.scopes, node.acted)]
     assert not any(left)
+    assert not any(isinstance(each, Proposal) for each in state.proposals._stored.values())
+    saved = snapshots.unpacked(snapshots.packed(state))
+    assert (saved.proposals, saved.questions) == (state.proposals, state.questions)
+    assert list(saved.queue.small_rows()) == list(state.queue.small_rows())
+
+
+def test_the_events_of_cases_and_their_votes_leave_the_memory(desk, monkeypatch):
+    monkeypatch.setattr(event_pages, "RECENT", 0)
+    monkeypatch.setattr(event_pages, "PAGE", 1)
+    events, pages = list(desk.events()), event_pages.EventPages()
+    for event in events:
+        pages.extend([event])
+    first = next(event.seq for event in events if isinstance(event, ev.CasesAdded))
+    assert [event for event in pages._events[first:] if isinstance(event, ev.Event)] == []
+    assert pages.read(0, len(events)) == events
+
+
+def test_a_screen_reads_no_event_that_a_snapshot_covers(desk, lab, monkeypatch):
+    monkeypatch.setattr(replay, "MAX_QUEUE_EVENTS", 10)
+    events = desk.events()
+    desk.feed.events = past = Past(events[10:], 10, lambda: events[:10])
+    screen = Screen(lab, only=desk)
+    screen.go(node="solve", tab="Story", pane="History")
+    until(lambda: (screen.parts.get("pane") or {}).get("events"))
+    screen.bench.stop()
+    assert past.unread == 10
+
+
+@hx.tool(read_only=True)
+def look_up(book: str) -> int:
+    write(book, "looked")
+    return len(lines(book, "looked"))
+
+
+@hx.node
+def tickets(book):
+    return {look_up(book): 5}
+
+
+@hx.node(each="tickets")
+def note(ticket):
+    return ticket
+
+
+def test_only_the_lookups_of_the_last_poll_stay(lab, book):
+    desk = open_desk(lab, book, tickets, note)
+    for _ in range(3):
+        desk.wait(PATIENCE)
+        desk.poll()
+    assert list(desk.wait(PATIENCE)["note"]) == ["1", "2", "3", "4"]
+    assert [step.result for step in desk.steps("tickets")] == [4]
+    assert len(desk.state.steps.entries) == 1
 
 
 def test_an_archived_case_answers_commands_as_a_done_one_does(desk, book):

@@ -14,11 +14,21 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import IO, NamedTuple, cast
 
+from ...core.machine import events as ev
 from ...core.machine.events import AnyEvent
 from ...core.machine.steps.replies import ROUTINE
 
 RECENT = 2048  #: events that always stay in memory
 PAGE = 256  #: events that are moved together
+MAX_RECENT_CASES = 16  #: an event that adds more is moved at once
+
+#: a queue also has these without end, from its polls, walkers and votes
+_OF_QUEUES = (
+    ev.PollStarted, ev.AttemptsSubmitted, ev.NodeStarted, ev.NodeSucceeded, ev.NodeKept, ev.NodePreviewed,
+    ev.WalkerChanged, ev.CasesArchived, ev.HooksSeen, ev.AgentCalled, ev.QuestionAsked, ev.QuestionAnswered,
+    ev.ProposalOpened, ev.BallotCast, ev.CallReferred, ev.ProposalApproved, ev.ProposalApplied, ev.ProposalRejected,
+    ev.ProposalExpired, ev.ProposalWithdrawn, ev.StepsDropped, ev.NodeFailed,
+)  # fmt: skip
 
 
 class _EventPage(NamedTuple):
@@ -36,12 +46,19 @@ class EventPages:
         self._passed = 0  # how many have had their turn to be moved
         self._file: IO[bytes] | None = None
         self._size = 0
+        self._is_of_queue = False
 
     def __len__(self) -> int:
         return len(self._events)
 
     def extend(self, events: Iterable[AnyEvent]) -> None:
-        self._events.extend(events)
+        for position, event in enumerate(events, len(self._events)):
+            self._events.append(event)
+            if isinstance(event, (ev.CasesAdded, ev.CasesLeased, ev.PollStarted)):
+                self._is_of_queue = True
+                if isinstance(event, ev.CasesAdded) and len(event.cases) > MAX_RECENT_CASES:
+                    with suppress(OSError):
+                        self._move_out(range(position, position + 1))
         # One page at a time, so that a long journal opens without this work.
         if len(self._events) - self._passed >= RECENT + PAGE:
             with suppress(OSError):  # without room on the disk, they stay in memory
@@ -49,13 +66,20 @@ class EventPages:
             self._passed += PAGE
 
     def read(self, start: int, stop: int) -> list[AnyEvent]:
-        for position in range(start, min(stop, self._passed)) if self._size else ():
+        for position in range(start, min(stop, len(self))) if self._size else ():
             if isinstance(page := self._events[position], _EventPage):
                 self._move_in(page)
         return cast("list[AnyEvent]", self._events[start:stop])
 
+    def _may_move(self, event: AnyEvent | _EventPage) -> bool:
+        if not self._is_of_queue:
+            return isinstance(event, ROUTINE)
+        if isinstance(event, ev.ProposalMade):
+            return event.proposal.call is not None  # a change has functions, which may not be picklable
+        return isinstance(event, (ROUTINE, _OF_QUEUES))
+
     def _move_out(self, positions: range) -> None:
-        events = {at: self._events[at] for at in positions if isinstance(self._events[at], ROUTINE)}
+        events = {at: self._events[at] for at in positions if self._may_move(self._events[at])}
         if not events:
             return
         if self._file is None:

@@ -14,9 +14,11 @@ from typing import NamedTuple
 from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import replayed
 from ...core.machine.state import RunState
+from ...runtime.journal.event_pages import RECENT
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.node_output import Line
 
+MAX_QUEUE_EVENTS = 10_000  #: beyond this, a screen lists only the latest events of a queue, which are in memory
 KEEP_EVERY = 250  #: events between two states that are kept
 
 
@@ -49,7 +51,10 @@ class Replay:
         """The present state."""
         run = self._run
         state = run.state
-        return Moment(state, run.events.first(state.seq), run.log.lines(), True, time.time())
+        events: Sequence[AnyEvent] = run.events.first(state.seq)
+        if state.queue is not None and state.seq > MAX_QUEUE_EVENTS:
+            events = run.events[max(run.events.unread, state.seq - RECENT) : state.seq]
+        return Moment(state, events, run.log.lines(), True, time.time())
 
     def at(self, seq: int) -> Moment:
         """The state after event `seq`, counted from 1; if there are fewer events, the state after the last one."""

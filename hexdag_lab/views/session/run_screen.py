@@ -134,8 +134,8 @@ class RunScreen:
         if self.node not in state.nodes:
             self.node = ""
         head = run_panel.header(state, found, self._viewer, self._seconds_left(moment))
-        events = self.run.feed.events
-        head["time"] = [events[0].at, self.run.feed.state.at] if len(events) else [0, 0]
+        latest = self.run.feed.state  # its first event would have to be read with all that a snapshot covers
+        head["time"] = [latest.versions[0].at, latest.at] if latest.started else [0, 0]
         head["versions"] = [{"number": v.number, "at": v.at} for v in self.run.feed.state.versions]  # later ones, too
         head["past"] = None if moment.live else state.at
         if not whole:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pickle
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, Generic, TypeVar, overload
 
@@ -108,3 +108,50 @@ class PackedMap(Mapping[str, V]):
 
     def __bool__(self) -> bool:
         return self._count > 0 or len(self) > 0
+
+
+class PartlyPacked(Overlay[V]):
+    """An `Overlay` in which chosen values are packed. After `items` or `values`, they stay unpacked until `pack`."""
+
+    __slots__ = ("_stored", "_unpacked")
+
+    def __init__(self, stored: Overlay[Any], unpacked: dict[_Page[V], dict[str, V]] | None = None) -> None:
+        self._stored = stored  # it has a page in place of each packed value
+        self._layers = stored._layers
+        self._unpacked = {} if unpacked is None else unpacked
+
+    def get(self, key: str, /, default: Any = None) -> Any:
+        value = self._stored.get(key, default)
+        if isinstance(value, _Page):
+            return (self._unpacked.get(value) or value.read())[key]
+        return value
+
+    def __getitem__(self, key: str) -> V:
+        value: V | None = self.get(key)
+        if value is None:
+            raise KeyError(key)
+        return value
+
+    def update(self, changes: Mapping[str, V | None]) -> Overlay[V]:
+        return PartlyPacked(self._stored.update(changes), self._unpacked)
+
+    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `Overlay`
+        for key, value in self._stored.items():
+            if not isinstance(value, _Page):
+                yield key, value
+                continue
+            if value not in self._unpacked:
+                self._unpacked[value] = value.read()
+            yield key, self._unpacked[value][key]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return PartlyPacked, (self._stored,)
+
+
+def pack(values: Overlay[V], keys: Iterable[str]) -> Overlay[V]:
+    """Return an equal map in which the values of some keys are packed together. Unknown keys are skipped."""
+    chosen = {key: values[key] for key in keys if key in values}
+    if not chosen:
+        return values
+    stored: Overlay[Any] = values._stored if isinstance(values, PartlyPacked) else values
+    return PartlyPacked(stored.update(dict.fromkeys(chosen, _Page(zlib.compress(pickle.dumps(chosen))))))

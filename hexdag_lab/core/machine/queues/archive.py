@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ...base.codec import decode, encode, named_fields, register
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
-from ...base.persistent.packed import PackedMap
+from ...base.persistent.packed import PackedMap, pack
 from ...runs.cases import CaseRecord
 from ...runs.value import Kept
 from .. import events as ev
@@ -100,6 +100,9 @@ def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
         entries=ledger.entries.delete(*(call.id for call in calls)),
         answers=ledger.answers.delete(*(key for case in cases for key in case.answers)),
     )
+    # A late vote or a judgement needs its request, so those are only compressed.
+    requests = [step.request for case in cases for step in case.steps if step.request]
+    state = state._replace(proposals=pack(state.proposals, requests), questions=pack(state.questions, requests))
     return state._replace(queue=queue, ledger=ledger, steps=_without_steps(state.steps, cases))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...base.persistent.packed import PackedMap
 from ...runs.run import SETTLED, Failure, NodeState, backoff
 from .. import events as ev
 from ..execution.readiness import recounted, with_downs
@@ -26,12 +27,23 @@ def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
     """Open the source again, with any failed node that blocks it, such as a login."""
     names = [*_failed_above(state, e.node), e.node]
     for name in names:
-        state = count_poll(state, name)
+        state = _without_lookups(count_poll(state, name), name)
         rec = untried(state.nodes[name])._replace(state=NodeState.WAITING, why="", result=None, failure=None)
         rec = rec._replace(saved=None, waits_for="", decision=None, items=rec.items.forgotten())
         state = state._replace(nodes=state.nodes.set(name, rec), left=state.left + 1)
     state = recounted(state, with_downs(state.dag, names))
     return _with_polls(state, queue_of(state).polls._replace(is_under_way=True, is_requested=False))
+
+
+def _without_lookups(state: RunState, node: str) -> RunState:
+    """No poll replays the read-only calls of an earlier one, and their results would fill the memory in weeks."""
+    steps, own = state.steps, state.steps.of_node(node)
+    if not own.marked or own.has_asked or node in steps.actors:
+        return state
+    # A call that hangs may still report its end.
+    ended = [entry.id for entry in steps.entries.values() if entry.node == node and entry.state in ("done", "raised")]
+    steps = steps._replace(entries=steps.entries.update(dict.fromkeys(ended)))
+    return state._replace(steps=steps.with_node(node, scopes=PackedMap()))
 
 
 def _failed_above(state: RunState, source: str) -> list[str]:
