@@ -7,13 +7,16 @@ from dataclasses import dataclass
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.core.runs.budget import DAY
+from hexdag_lab.runtime.publish import cases
 from hexdag_lab.views.model.item_table import PAGE
 from hexdag_lab.views.model.queue_panel import queue_head
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.svg import run_svg
-from hexdag_lab.views.session import case_pages, item_pages
+from hexdag_lab.views.session import case_pages
 from hexdag_lab.views.session.case_pages import CasePages
+from tests.queues.test_archive import archive
 from tests.runtime.kit import until
 
 from .screens import Screen
@@ -184,11 +187,30 @@ def test_the_csv_has_whole_values_without_secrets_or_formulas(desk):
     assert [row["key"] for row in rows] == ["T1", "T2", "T3", "T4"]
     assert (rows[0]["value.password"], rows[0]["result.reply"]) == ("<hidden>", "We have paid 12")
     assert (rows[3]["value.text"], len(rows[3]["value.c"])) == ("'=1+1", 100_000)
-    assert export(desk, search="refund")["name"] == "desk-refund-2-of-4.csv"
+    assert export(desk, only="done")["name"] == "desk-done-2-of-4.csv"
+
+
+def test_an_archived_case_is_read_once_and_its_loss_leaves_the_open_ones(desk, monkeypatch):
+    before = export(desk, sort="actions")
+    assert archive(desk) == ("T1",)
+    until(lambda: "T1" not in desk.state.queue.cases)
+    assert export(desk, sort="actions") == before
+    pages = CasePages()
+    assert keys_of(pages, desk, sort="actions") == ["T3", "T1", "T2"]
+
+    def lose_page(row, read):
+        if row.page is not None:
+            raise StoreUnavailable("the page is gone")
+        return row
+
+    monkeypatch.setattr(cases, "whole_row", lose_page)
+    assert keys_of(pages, desk, sort="actions") == ["T3", "T1", "T2"]
+    assert export(desk)["remark"] == "the page is gone"
+    assert keys_of(CasePages(), desk, only="asking") == ["T2"]
 
 
 def test_a_csv_that_is_too_large_names_code_that_writes_it(lab, desk, monkeypatch, tmp_path):
-    monkeypatch.setattr(item_pages, "MAX_CSV", 100)
+    monkeypatch.setattr(case_pages, "MAX_CSV", 100)
     monkeypatch.chdir(tmp_path)
     file = export(desk)
     assert file["text"] == ""

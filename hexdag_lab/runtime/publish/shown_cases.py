@@ -35,9 +35,6 @@ def shows_text(case: Case, search: str) -> bool:
     """Whether the table has this casefolded text for a case."""
     if case._matches(search):
         return True
-    intents = (case.view.state.steps.entries[id_].intent for id_ in case.row.steps)
-    if any(intent.kind == "action" and search in intent.name.casefold() for intent in intents):
-        return True
     stored = (case.row.value, *(end.value for end in case.row.results.values()))
     if all(kept is None or kept.codec in DATA_CODECS for kept in stored):
         return False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from itertools import islice
 from math import inf
@@ -27,9 +27,8 @@ MAX_COLUMNS = 20  #: for the fields of one value
 MAX_SHOWN = 3  #: of them, until the user chooses others
 MAX_ERROR = 6000  #: characters
 SIGNS = {"done": "●", "rescued": "●", "skipped": "–", "running": "◑", "asking": "◔", "failed": "✕", "cancelled": "⊘"}
-_AMOUNT_NAME = re.compile(
-    r"(^|_)(amount|price|total|sum|quantity|cents|dollars|euros|usd|eur)(_(?!id$)|$)", re.IGNORECASE
-)
+#: The arguments that the card of tool calls adds up, in static/review/tool_calls.tsx.
+_AMOUNT_NAME = re.compile(r"(^|_)(amount|total|price|cost|cents|dollars|quantity)$", re.IGNORECASE)
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
@@ -113,19 +112,37 @@ def sort_value(case: Case, column: str) -> Any:
     return cell[:MAX_CELL] if isinstance(cell, str) else cell
 
 
-def case_csv_rows(cases: CaseList, keys: Sequence[str]) -> Iterator[list[Any]]:
-    """Yield the heads, and the whole values of each case. Each is read twice, since all may not fit into memory."""
-    found = dict.fromkeys(id_ for key in keys for id_ in _fields(cases[key], None, inf))
-    ids = sorted(found, key=lambda id_: id_.startswith("result."))
-    yield ["key", "state", "stage", *ids, "error", "actions", "cost", "version", "flagged", "added_at"]
-    for key in keys:
-        case = cases[key]
-        fields = _fields(case, None, inf)
-        actions = ", ".join(map(_action_text, shown_actions(case)))
-        added_at = datetime.fromtimestamp(case.added_at, UTC).isoformat(timespec="seconds")
-        cells = [key, case.state, case.stage, *(masked_cell(fields.get(id_), id_) for id_ in ids)]
-        cells += [masked_cell(case.error, ""), actions, round(case.cost, 10), case.version, case.is_flagged, added_at]
-        yield list(map(csv_cell, cells))
+def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int) -> list[list[Any]]:
+    """Return the heads, and the whole values of each case; nothing if they have over `max_size` characters."""
+    wanted = set(keys)
+    records = {}
+    size = 0
+    for key in cases:  # in any other order, each case would load a page of the archive
+        if key in wanted:
+            records[key] = _csv_record(cases[key])
+            size += sum(len(str(cell)) for cell in records[key].values())
+        if size > max_size:
+            return []
+    ids = dict.fromkeys(id_ for record in records.values() for id_ in record)
+    fields = [id_ for part in ("value", "result") for id_ in ids if id_.startswith(part)]
+    heads = ["key", "state", "stage", *fields, "error", "actions", "cost", "version", "flagged", "added_at"]
+    rows = [[csv_cell(records[key].get(head)) for head in heads] for key in keys]
+    return [heads, *rows]
+
+
+def _csv_record(case: Case) -> dict[str, Any]:
+    return {
+        "key": case.key,
+        "state": case.state,
+        "stage": case.stage,
+        **{id_: masked_cell(cell, id_) for id_, cell in _fields(case, None, inf).items()},
+        "error": masked_cell(case.error, "error"),
+        "actions": ", ".join(map(_action_text, shown_actions(case))),
+        "cost": round(case.cost, 10),
+        "version": case.version,
+        "flagged": case.is_flagged,
+        "added_at": datetime.fromtimestamp(case.added_at, UTC).isoformat(timespec="seconds"),
+    }
 
 
 def saved_cases(cases: CaseList) -> dict[str, Any]:
@@ -155,8 +172,11 @@ def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery) -> list[ItemCol
     def below(prefix: str) -> list[str]:
         return [id_ for id_ in filled if f"{id_}.".startswith(f"{prefix}.")]
 
-    other_than_key = [id_ for id_ in below("value") if any(row["cells"].get(id_) != row["key"] for row in rows)]
-    shown = other_than_key[:MAX_SHOWN] + below(f"result.{stage}")[:MAX_SHOWN]
+    def first_below(prefix: str) -> list[str]:
+        return [id_ for id_ in below(prefix) if id_ in other_than_key][:MAX_SHOWN]
+
+    other_than_key = {id_ for row in rows for id_, text in row["cells"].items() if text != row["key"]}
+    shown = first_below("value") + first_below(f"result.{stage}")
     shown += [sort, "actions", "version", "age"]
     if query.get("opened") is None:  # an opened case needs their room, and shows its own
         shown += ["error", "cost"]

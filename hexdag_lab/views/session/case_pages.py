@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from ...core.base.errors import StoreUnavailable
+from ...core.base.safe_text import safe_line
 from ...core.machine.explain.dry_runs import dry_run_note
 from ...core.machine.queues.state import QueueState
 from ...core.machine.queues.table import queue_of
@@ -16,7 +18,7 @@ from ..model.case_table import case_columns, case_csv_rows, case_row, opened_cas
 from ..model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
 from ..model.item_table import PAGE, csv_name
 from ..model.messages import ShownParts
-from .item_pages import csv_text, export_remark
+from .item_pages import MAX_CSV, csv_text, export_remark
 
 
 class CasePages:
@@ -32,21 +34,14 @@ class CasePages:
         if (wanted := _case_query(query)) != self._selection.wanted:
             self._selection = _CaseSelection(wanted)
         queue = queue_of(view.state)
-        first = max(0, query.get("first", 0))
-        found = self._page(view, query, first)
-        if first and not found.cases:  # they have left the filter
-            first = max(0, found.total - 1) // PAGE * PAGE
-            found = self._page(view, query, first)
-        self._rows = {case.key: self._row(case) for case in found.cases}
-        rows = [row for _, row in self._rows.values()]
         table: ItemTablePage = {
             "run": view.id,
             "query": query,
-            "first": first,
+            "first": 0,
             "size": PAGE,
-            "total": found.total,
-            "columns": case_columns(rows, query),
-            "rows": rows,
+            "total": 0,
+            "columns": case_columns([], query),
+            "rows": [],
             "states": view.cases.counts,
             "tools": {},
             "changed": None,
@@ -57,10 +52,27 @@ class CasePages:
             "is_queue": True,
         }
         number, opened = query.get("opened"), None
-        if number is not None and 0 <= number < queue.total:
-            opened = opened_case(view.cases[queue.key_at(number)])
-        self._csv = self._export(view, query)
+        try:
+            self._fill(table, view, query)
+            if number is not None and 0 <= number < queue.total:
+                opened = opened_case(view.cases[queue.key_at(number)])
+            self._csv = self._export(view, query)
+        except StoreUnavailable as error:  # a lost page of the archive must not keep people from open cases
+            table["notes"].append(safe_line(str(error)))
+            if asked := query.get("csv"):
+                self._csv = {"number": asked, "name": "", "text": "", "remark": table["notes"][0]}
         return {"item_table": table, "opened_item": opened, "items_csv": self._csv}
+
+    def _fill(self, table: ItemTablePage, view: RunView, query: ItemQuery) -> None:
+        first = max(0, query.get("first", 0))
+        page = self._page(view, query, first)
+        if first and not page.cases:  # they have left the filter
+            first = max(0, page.total - 1) // PAGE * PAGE
+            page = self._page(view, query, first)
+        table.update({"first": first, "total": page.total})
+        self._rows = {case.key: self._row(view, case) for case in page.cases}
+        table["rows"] = [row for _, row in self._rows.values()]
+        table["columns"] = case_columns(table["rows"], query)
 
     def _page(self, view: RunView, query: ItemQuery, first: int) -> CasePage:
         wanted = self._selection.wanted
@@ -78,7 +90,8 @@ class CasePages:
         keys = self._selection.keys(view, query)
         if not query.get("sort"):
             keys = keys[::-1]  # in the order of arrival, as in `to_pandas`
-        text, escaped = csv_text(case_csv_rows(view.cases, keys))
+        rows = case_csv_rows(view.cases, keys, MAX_CSV)
+        text, escaped = csv_text(rows) if rows else ("", 0)
         remark = export_remark(len(keys), escaped, "case")
         if not text:
             code = f'lab.queue("{view.id}").cases.to_pandas().to_csv("cases.csv")'
@@ -86,9 +99,11 @@ class CasePages:
         name = csv_name(view.id, query, len(keys), len(view.cases))
         return {"number": number, "name": name, "text": text, "remark": remark}
 
-    def _row(self, case: Case) -> tuple[object, ItemTableRow]:
-        state = case.view.state
-        made_of = state.version, case.row, [state.steps.entries[id_].state for id_ in case.row.steps]
+    def _row(self, view: RunView, case: Case) -> tuple[object, ItemTableRow]:
+        state = view.state
+        row = queue_of(state).case(case.key)  # `case.row` would read the archive
+        assert row is not None
+        made_of = state.version, row, [state.steps.entries[id_].state for id_ in row.steps]
         known = self._rows.get(case.key)
         if known is not None and known[0] == made_of:
             return known
