@@ -67,6 +67,7 @@ class Activity:
         root: The pass of its node or item, which is itself unless it is inside a tool.
         tickets: Its steps that have not ended.
         is_in_action: Whether it is inside an action, which a stop lets finish.
+        has_moved: Of a root: whether `wait_kind` may have changed since the reporting thread last read it.
         why_ended: Of a root: why it may take no further step.
         is_denied: Of a root: whether the provider has refused the key, the model or the account of its last call.
         is_over_budget: Of a root: whether its `refusal` is by the limit for one item, so that it fails.
@@ -81,6 +82,7 @@ class Activity:
         self.root: Activity = self if outer is None else outer.root
         self.is_in_action: bool = is_action or (outer is not None and outer.is_in_action)
         self.tickets: set[Ticket] = set()
+        self.has_moved = False
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
         self.is_denied = self.is_over_budget = False
@@ -167,12 +169,18 @@ class Ticket:
         self.waits_for: WaitReason = ""
         self.inside: Activity | None = None
         activity.tickets.add(self)
+        activity.root.has_moved = True
+
+    def set_wait(self, kind: WaitReason) -> None:
+        self.waits_for = kind
+        self.activity.root.has_moved = True
 
     def wait_kind(self) -> WaitReason:
         return self.waits_for if self.inside is None else self.inside.wait_kind()
 
     def close(self) -> None:
         self.activity.tickets.discard(self)
+        self.activity.root.has_moved = True
 
 
 class StepTicket(Ticket):

@@ -306,7 +306,7 @@ class RunState(NamedTuple):
 
     def _asked(self) -> _OpenQuestions:
         nodes = self.nodes if self.waiters else None
-        return _open_questions(self.questions, self.steps.waits, self.waiters, nodes)
+        return _open_questions(self.questions, self.steps.waits, self.open, self.waiters, nodes)
 
     def undecided(self, hold: AgentHold) -> list[Proposal]:
         """The proposals whose decision a hold waits for."""
@@ -404,10 +404,11 @@ class _OpenQuestions(NamedTuple):
 def _open_questions(
     questions: Overlay[Question],
     waits: FrozenDict[str],
+    votes: tuple[str, ...],
     waiters: FrozenDict[tuple[str, ...]],
     nodes: Overlay[NodeRecord] | None,
 ) -> _OpenQuestions:
-    ids = set(waits.values())
+    ids = set(waits.values()).difference(votes)
     for id_, names in waiters.items():
         assert nodes is not None
         records = filter(None, map(nodes.get, names))

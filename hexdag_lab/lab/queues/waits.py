@@ -39,10 +39,12 @@ class KnownCases:
 
     def stand_still(self, state: RunState) -> bool:
         """Whether all that is left of them waits for a person."""
-        if state.resting:
-            return True
+        # Agents come last, because that test reads each open request.
+        return state.resting or (self._need_no_worker(state) and not _are_agents_busy(state))
+
+    def _need_no_worker(self, state: RunState) -> bool:
         has_polled = self.has_polled(state)
-        if (self._is_any(state, "running") and state.short is None) or _are_agents_busy(state):
+        if self._is_any(state, "running") and state.short is None:
             return False
         if works_without_money(state):
             return False
@@ -89,7 +91,7 @@ def _has_shared_work(state: RunState) -> bool:
 def _has_asking_shared_node(state: RunState) -> bool:
     graph = graph_of(state)
     asking = {question.node for question in state.open_questions()}
-    return any(name in asking or list(state.steps.waiting_in(name)) for name in (graph.source, *graph.shared))
+    return bool(state.steps.node_waits) or not asking.isdisjoint((graph.source, *graph.shared))
 
 
 def _is_polling(state: RunState, start: RunState) -> bool:

@@ -82,11 +82,11 @@ class AttemptWaits:
         return self.is_idle != self._is_known_as_idle
 
     def park(self, ticket: Ticket, kind: WaitReason) -> None:
-        ticket.waits_for = kind
+        ticket.set_wait(kind)
         self.parked[ticket.id] = ticket
 
     def unpark(self, ticket: Ticket) -> None:
-        ticket.waits_for = ""
+        ticket.set_wait("")
         for tickets in (self.parked, self._woken, self._held):
             tickets.pop(ticket.id, None)
 
@@ -201,9 +201,15 @@ class AttemptWaits:
         if not (self.parked or self.idle):
             return
         roots = {ticket.activity.root for ticket in self.parked.values()}
-        before = self.idle
-        self.idle = {root: kind for root in roots if (kind := root.wait_kind())}
-        for root in before.keys() | self.idle.keys():
+        moved = [root for root in roots.union(self.idle) if root.has_moved]  # a hundred others may wait for days
+        before, idle = self.idle, dict(self.idle)
+        for root in moved:
+            root.has_moved = False
+            idle.pop(root, None)
+            if root in roots and (kind := root.wait_kind()):
+                idle[root] = kind
+        self.idle = idle
+        for root in moved:
             if before.get(root) != self.idle.get(root):
                 root.note_wait(self.idle.get(root, ""))
         is_idle = self._node in self.idle if self.of_map is None else self.of_map.is_idle()

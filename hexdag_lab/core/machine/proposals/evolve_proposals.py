@@ -59,7 +59,7 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
                 changes["other"] = e.other
         state = _with_proposal(state, e.proposal, **changes)
         if to in TERMINAL:
-            state = state._replace(open=tuple(id_ for id_ in state.open if id_ != e.proposal))
+            state = state._replace(open=tuple(filter(e.proposal.__ne__, state.open)))
             state = _with_credit(state._replace(timed=state.timed - {e.proposal}), e.proposal, e.at)
         return state
 

@@ -183,7 +183,7 @@ def _due(step: Step, id_: str, at: float) -> None:
 def deadlines(step: Step) -> None:
     """Use the defaults of all questions whose deadline has passed."""
     for question in step.state.open_questions():
-        if question.due is not None:
+        if question.due is not None and question.due <= step.at:
             _due(step, question.id, step.at)
 
 

@@ -102,9 +102,8 @@ def is_decided(state: RunState, request: str) -> bool:
 
 def withdraw_unawaited(step: Step, ids: Iterable[str]) -> None:
     """Withdraw those of some open votes on calls for which no step waits."""
-    awaited = set(step.state.steps.waits.values())
     for id_ in ids:
-        if id_ not in awaited:
+        if id_ not in step.state.steps.awaited:
             end(step, ev.ProposalWithdrawn, id_, "a newer step has replaced its call", MOVED)
 
 

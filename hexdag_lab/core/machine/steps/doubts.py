@@ -88,7 +88,7 @@ def shared_question(current: ScopePass, doubt: Doubt) -> Question | None:
         return None
     state, cause = current.state, _cause_of(current, doubt)
     same = (each for each in state.questions.values() if (each.node, each.ask.cause) == (current.node, cause))
-    return next((each for each in same if each.by or each.id in state.steps.waits.values()), None)
+    return next((each for each in same if each.by or each.id in state.steps.awaited), None)
 
 
 def with_same_cause(question: Question, questions: Iterable[Question]) -> list[Question]:

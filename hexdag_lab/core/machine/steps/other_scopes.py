@@ -125,7 +125,7 @@ def _earlier_names(state: RunState, node: str, intent: StepIntent) -> list[str]:
 
 def _find_question(state: RunState, node: str, ask: Ask) -> Question | None:
     """All items share one question. A no holds until the node starts again."""
-    awaited = set(state.steps.waits.values())
+    awaited = state.steps.awaited
     began = state.nodes[node].began
     same = (each for each in state.questions.values() if each.node == node and each.ask == ask)
     return next((each for each in same if each.id in awaited or (each.answered_at or 0.0) > began), None)

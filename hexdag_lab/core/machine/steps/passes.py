@@ -69,7 +69,7 @@ def restart_ahead(state: RunState, entry: StepEntry) -> Restart:
 
 def may_be_outdated(state: RunState, request: str) -> bool:
     """Whether the node of a request has new code or inputs, and has not yet come to that step again."""
-    waiting = (state.steps.entries[id_] for id_, awaited in state.steps.waits.items() if awaited == request)
+    waiting = (state.steps.entries[id_] for id_ in state.steps.awaited.get(request, ()))
     left_behind = (entry for entry in waiting if entry.node in state.nodes and not has_caller(state, entry))
     # A node that has given up its attempt needs the decision in order to start again.
     starting = (entry for entry in left_behind if entry.node not in state.steps.given_up)
@@ -271,7 +271,7 @@ class ScopePass(NamedTuple):
     def _waiting(self) -> Iterable[StepEntry]:
         if self.place.stage:  # a thousand other cases may wait
             return waiting_steps(self.state, queue_of(self.state).cases[self.place.item])
-        return map(self.state.steps.entries.__getitem__, self.state.steps.waits)
+        return map(self.state.steps.entries.__getitem__, sorted(self.state.steps.node_waits))
 
     def unclaimed(self) -> list[StepEntry]:
         """Return the open requests of earlier passes that this one has not reached."""

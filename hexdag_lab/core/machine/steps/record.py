@@ -236,6 +236,7 @@ class StepRecord(NamedTuple):
         latest_actions: The digests of its latest actions. `earlier_actions` has those of other runs, with the run.
         without_slot: By node, the fence of an attempt that has found no slot, and why.
         by_key: By node and key, the id of the latest action in any of its scopes.
+        awaited: By request, the steps in `waits` that have it. `node_waits` has those that belong to no case.
     """
 
     entries: Overlay[StepEntry] = Overlay({})
@@ -249,6 +250,8 @@ class StepRecord(NamedTuple):
     earlier_actions: FrozenDict[str] = FrozenDict()
     without_slot: FrozenDict[tuple[int, str]] = FrozenDict()
     by_key: Overlay[str] = Overlay({})
+    awaited: Overlay[frozenset[str]] = Overlay({})
+    node_waits: frozenset[str] = frozenset()
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)
@@ -289,11 +292,9 @@ class StepRecord(NamedTuple):
 
     def with_entry(self, entry: StepEntry) -> StepRecord:
         """Return the record with a new or changed entry, and with its lists up to date."""
-        waits, running = self.waits, self.running
+        record, running = self._without_wait(entry.id), self.running
         if entry.state == "waiting" and not entry.intent.ends_attempt:
-            waits = waits.updated({entry.id: entry.request})
-        elif entry.id in waits:
-            waits = waits.without({entry.id})
+            record = record._with_wait(entry)
         if entry.state == "running" and entry.intent.kind == "action":
             running = running.updated({entry.id: entry.node})
         elif entry.id in running:
@@ -301,4 +302,19 @@ class StepRecord(NamedTuple):
         by_key = self.by_key
         if entry.may_have_acted and entry.state != "running":
             by_key = by_key.set(f"{entry.node} {entry.key}", entry.id)
-        return self._replace(entries=self.entries.set(entry.id, entry), waits=waits, running=running, by_key=by_key)
+        return record._replace(entries=self.entries.set(entry.id, entry), running=running, by_key=by_key)
+
+    def _with_wait(self, entry: StepEntry) -> StepRecord:
+        ids = frozenset({entry.id, *self.awaited.get(entry.request, ())})
+        return self._replace(
+            waits=self.waits.updated({entry.id: entry.request}),
+            awaited=self.awaited.set(entry.request, ids),
+            node_waits=self.node_waits if entry.intent.place.stage else self.node_waits | {entry.id},
+        )
+
+    def _without_wait(self, id_: str) -> StepRecord:
+        if (request := self.waits.get(id_)) is None:
+            return self
+        others = self.awaited[request] - {id_}
+        awaited = self.awaited.update({request: others or None})
+        return self._replace(waits=self.waits.without({id_}), awaited=awaited, node_waits=self.node_waits - {id_})

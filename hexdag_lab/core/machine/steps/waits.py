@@ -39,9 +39,8 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     if not events:
         return
     steps = step.state.steps
-    waiting = map(steps.entries.__getitem__, steps.waits)
     # A case keeps its version, whatever becomes of its stage.
-    nodes = sorted({entry.node for entry in waiting if not entry.intent.place.stage})
+    nodes = sorted({steps.entries[id_].node for id_ in steps.node_waits})
     for node in nodes:
         if has_ended(step.state, node):
             drop(step, node, steps.waiting_in(node), f"{node} has ended without it")
@@ -53,7 +52,7 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
             _drop_unusable(step, node)
     decided = {event.proposal for event in events if isinstance(event, _DECISIONS)}
     decided.update(event.question for event in events if isinstance(event, ev.QuestionAnswered))
-    wake_decided(step, [id_ for id_, request in step.state.steps.waits.items() if request in decided])
+    wake_decided(step, sorted(id_ for request in decided for id_ in step.state.steps.awaited.get(request, ())))
     for node in sorted(before.ledger.holds.keys() - step.state.ledger.holds.keys()):
         rec = step.record(node)
         if step.state.version != before.version and rec is not None and rec.is_under_way:
