@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
+from ..base.speedups import last_answer_to_all
 from .dag import Dag
 from .structure.entry import Entry
 
@@ -32,6 +33,7 @@ def source_parameters(entry: Entry, source: str) -> list[str]:
     return [param for param in spec.wiring.names if param not in filled and spec.input_for(param) == source]
 
 
+@last_answer_to_all  # each report asks many times, and `lru_cache` compares graphs by their digests
 @lru_cache(maxsize=64)
 def split_graph(dag: Dag, source: str) -> QueueGraph:
     if source in dag:

@@ -52,7 +52,7 @@ from ...model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, Retries
 from ...model_calls.request import ModelRequest, schema_order
 from ...model_calls.response import ResponseReader
 from ...model_calls.texts import CallTexts, TextReader, TextWriter
-from ...step_tickets import Activity, Decision, Ticket
+from ...step_tickets import Activity, Decision, StepTicket, Ticket
 from .gathering import let_news_gather
 from .waits import AttemptWaits, StepNews
 
@@ -283,6 +283,7 @@ class AttemptCalls:
         self._lock = threading.RLock()  # the garbage collector may end a stream while it is held
         self._is_reporting = False
         self._has_steps = False  # until it has a tool, a question or a wait, `waits` has nothing to do
+        self._has_tools = False
 
     def put(self, news: _News) -> None:
         with self._lock:
@@ -362,7 +363,7 @@ class AttemptCalls:
                     self._news.put(None)
             is_crowded = len(self._in_flight) >= CROWD
             self._collect_rarely(is_crowded)
-            if is_crowded and not self._has_steps:  # a tool is too quick to wait for others
+            if is_crowded and not self._has_tools:  # a tool is too quick to wait for others
                 let_news_gather(began, self._call_seconds)
 
     def _collect_rarely(self, is_wanted: bool) -> None:
@@ -404,6 +405,7 @@ class AttemptCalls:
         for ticket in given_up:
             self.waits.unpark(ticket)
         self._has_steps = self._has_steps or any(isinstance(each, StepNews) for each in news)
+        self._has_tools = self._has_tools or any(isinstance(each, StepTicket) for each in news)
         asking = [*self.waits.hear(news), *news] if self._has_steps else news
         tickets = [each for each in asking if isinstance(each, AttemptTicket) and each not in given_up]
         tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]

@@ -70,7 +70,8 @@ class Undescribable(Exception):
 
 
 def is_injected(parameter: inspect.Parameter | None, value: Any) -> bool:
-    if parameter is not None and any(name in str(parameter.annotation) for name in _INJECTED_ANNOTATIONS):
+    annotation = "" if parameter is None else str(parameter.annotation)
+    if any(map(annotation.__contains__, _INJECTED_ANNOTATIONS)):
         return True
     kinds = type(value).__mro__
     return any(kind.__name__ in _INJECTED and kind.__module__.startswith(_FRAMEWORKS) for kind in kinds)

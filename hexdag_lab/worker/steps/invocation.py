@@ -19,7 +19,7 @@ from weakref import WeakSet
 
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
 from ...core.runs.correction import Correction
-from ...core.runs.steps import StepGrant, StepKind, StepOutcome, call_text, step_key
+from ...core.runs.steps import StepGrant, StepKind, StepOutcome, StepPlace, call_text, step_key
 from ...model_calls.exchange import wait, wait_async
 from ...model_calls.recorder import in_scope
 from ...pickling.pickler import made_of
@@ -153,12 +153,18 @@ class Invocation:
             "may_take_note": may_take_note(self._call),
         }
 
+    def _is_further_pass(self, place: StepPlace | None) -> bool:
+        """In a further pass, any action may differ from what was done, and need a vote."""
+        if place is not None and place.failures:
+            return True
+        if place is not None and place.stage:
+            return place.lease > 1
+        return self._attempt.task.steps is not None
+
     def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
         is_shown = needs_vote or calls.attempt.settings.models.text
-        # In a further pass, any action may differ from what was done, and need a vote.
-        is_further_pass = self._attempt.task.steps is not None or (calls.place is not None and calls.place.failures > 0)
-        is_for_voters = needs_vote or (self._is_action and is_further_pass)
+        is_for_voters = needs_vote or (self._is_action and self._is_further_pass(calls.place))
         return self._scope.announce(
             kind=self._kind(),
             name=self._name,

@@ -68,7 +68,8 @@ def _walk(function: Callable[..., Any], skipped: frozenset[str], *, with_data: b
 def _assigned_globals(objects: list[Any]) -> Iterator[str]:
     functions = (each for each in objects if isinstance(each, FunctionType))
     for code in (code for function in functions for code in _nested(function.__code__)):
-        yield from (each.argval for each in dis.get_instructions(code) if each.opname == "STORE_GLOBAL")
+        if dis.opmap["STORE_GLOBAL"] in code.co_code[::2]:  # to disassemble is slow
+            yield from (each.argval for each in dis.get_instructions(code) if each.opname == "STORE_GLOBAL")
 
 
 def _settings_in(value: Any) -> Any:

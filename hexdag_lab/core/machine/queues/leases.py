@@ -7,6 +7,9 @@ from heapq import merge
 from itertools import chain, islice, takewhile
 from math import ceil
 
+from ...base.speedups import last_answer_to_all
+from ...dag.dag import Dag
+from ...dag.node import NodeSpec
 from ...runs.cases import CaseRecord
 from ...runs.run import RunStatus
 from ..budget.case_costs import affordable_cases, count_working, lets_cases_go_on, unpaid_cases
@@ -22,9 +25,14 @@ ALONE_AFTER = 2  #: lost workers, after which a case runs alone, to show whether
 STUCK_SECONDS = 5.0  #: without any step, after which a case that has waited in place goes on without room
 
 
+@last_answer_to_all
+def _specs_of(dag: Dag, stages: tuple[str, ...]) -> list[NodeSpec]:
+    return [dag.nodes[stage] for stage in stages]
+
+
 def concurrency_of(state: RunState) -> int | None:
     """Return how many cases may run at once; None if each walker has its default."""
-    specs = [state.dag.nodes[stage] for stage in graph_of(state).stages]
+    specs = _specs_of(state.dag, graph_of(state).stages)
     if any(is_serial(state, spec) for spec in specs):
         return 1
     limits = (spec.concurrency for spec in specs if spec.concurrency)
@@ -42,8 +50,8 @@ def room(state: RunState) -> int | None:
 
 
 def requirements_of(state: RunState, version: int) -> frozenset[str]:
-    nodes = state.versions[version - 1].dag.nodes
-    return frozenset(name for stage in graph_of(state, version).stages for name in nodes[stage].requires)
+    specs = _specs_of(state.versions[version - 1].dag, graph_of(state, version).stages)
+    return frozenset(name for spec in specs for name in spec.requires)
 
 
 def walkers_of(state: RunState, version: int) -> list[Walker]:
@@ -140,11 +148,15 @@ def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
         return []
     if (decided := walker.cases & queue.resumed) and walker.running and _may_be_stuck(state, now):
         return [queue.cases[min(decided)]]
+    if room(state) == 0:
+        return []
     if len(walker.running) == 1 and _is_suspect(queue.cases[min(walker.running)]):
         return []
     free = _places_of(state, walker, now) - len(walker.running - unpaid_cases(state))
+    if free <= 0:
+        return []
     own = (case for case in next_cases(state, walker.version) if case.walker in (0, walker.fence))
-    cases = [case for case in islice(own, max(0, free)) if case.walker or not walker.is_closing]
+    cases = [case for case in islice(own, free) if case.walker or not walker.is_closing]
     if cases and _is_suspect(cases[0]) and not walker.running:
         return cases[:1]
     return list(takewhile(lambda case: not _is_suspect(case), cases))
