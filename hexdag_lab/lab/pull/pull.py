@@ -24,7 +24,7 @@ from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Choice
 from ..connection.connection import Connection
 from ..connection.followed_by import following_notebook
-from ..queues.cell import note_pull
+from ..connection.last_call import note_pull
 from ..source_change import stored_functions
 from ..source_check import changed_sources, plan_of
 from . import files

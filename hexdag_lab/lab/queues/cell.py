@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -19,8 +18,8 @@ from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
 from ...core.runs.pinned import SETTINGS
 from ...core.runs.run import RunStatus
 from ...core.runs.value import Kept
-from ...runtime.journal import store_schema
 from ..connection.connection import Connection
+from ..connection.last_call import LastCall, load_last_call, save_last_call
 from ..connection.owner_names import namespaces_of
 from ..connection.pinning import pin_changes
 from ..kernel import in_cell
@@ -57,17 +56,9 @@ class CellsBehind(NamedTuple):
     earlier: FunctionText
 
 
-class _LastCall(NamedTuple):
-    """What the journal cannot tell: that the cell has taken a version, and that a person has withdrawn its proposal."""
-
-    agreed: dict[str, int]
-    proposal: str
-    pulled: dict[str, int]
-
-
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
     """Propose what has changed since the last call. Without `dag` or `inputs`, the queue keeps its own."""
-    state, last = connection.feed(name).state, _load(connection, name)
+    state, last = connection.feed(name).state, load_last_call(connection, name)
     own = [proposal for proposal in state.proposals.values() if proposal.follows == CELL]
     kept: Mapping[str, Kept] = state.inputs
     if inputs is not None:
@@ -90,7 +81,7 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     given = [part for part in merge.same if (inputs if part.startswith(INPUT) else dag) is not None]
     agreed = last.agreed | dict.fromkeys(given, state.version)
     is_still_refused = last.proposal in merge.rejected.values()
-    _save(connection, name, _LastCall(agreed, last.proposal if is_still_refused else id_, last.pulled))
+    save_last_call(connection, name, LastCall(agreed, last.proposal if is_still_refused else id_, last.pulled))
     connection.names.share(name, namespaces_of(cell.dag.nodes.values()))
     state = connection.feed(name).state
     if id_:
@@ -100,13 +91,6 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     if (conflicts or behind) and in_cell():
         screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
     return CellStatus(text, id_, conflicts, behind, bool(lines))
-
-
-def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> None:
-    """Remember that a file has these nodes as the queue does, so that an edit of them is no conflict."""
-    last = _load(connection, state.run)
-    pulled = {**last.pulled, **dict.fromkeys(nodes, state.version)}
-    _save(connection, state.run, last._replace(pulled=pulled))
 
 
 def describe_version(state: RunState) -> str:
@@ -119,7 +103,7 @@ def _nodes(parts: list[str]) -> tuple[str, ...]:
     return tuple(part for part in parts if not part.startswith(INPUT))
 
 
-def _is_turned_down(proposal: Proposal, last: _LastCall) -> bool:
+def _is_turned_down(proposal: Proposal, last: LastCall) -> bool:
     if proposal.state is ProposalState.WITHDRAWN:
         return proposal.id == last.proposal
     return proposal.state is ProposalState.REJECTED and bool(proposal.ballots)  # a failed check may pass next time
@@ -174,14 +158,3 @@ def _describe(name: str, merge: CellMerge) -> Iterator[str]:
     for number in dict.fromkeys(merge.reverted.values()):
         parts = listed([part for part, version in merge.reverted.items() if version == number])
         yield f"Your change of {parts} was reverted. To bring it back, call {queue}.revert(to={number})."
-
-
-def _load(connection: Connection, name: str) -> _LastCall:
-    found = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
-    saved = {} if found is None else json.loads(found.data)
-    return _LastCall({}, "", {})._replace(**saved)
-
-
-def _save(connection: Connection, name: str, call: _LastCall) -> None:
-    data = json.dumps(call._asdict()).encode()
-    connection.in_store(lambda store: store.commit({}, {store_schema.queue_cell(name): data}))

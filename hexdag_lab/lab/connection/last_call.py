@@ -1,0 +1,37 @@
+"""What the store keeps of a queue's cell between two calls of `Lab.queue`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from ...core.machine.state import RunState
+from ...runtime.journal import store_schema
+from .connection import Connection
+
+
+class LastCall(NamedTuple):
+    """What the journal cannot tell: that the cell has taken a version, and that a person has withdrawn its proposal."""
+
+    agreed: dict[str, int]
+    proposal: str
+    pulled: dict[str, int]
+
+
+def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> None:
+    """Remember that a file has these nodes as the queue does, so that an edit of them is no conflict."""
+    last = load_last_call(connection, state.run)
+    pulled = {**last.pulled, **dict.fromkeys(nodes, state.version)}
+    save_last_call(connection, state.run, last._replace(pulled=pulled))
+
+
+def load_last_call(connection: Connection, name: str) -> LastCall:
+    found = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
+    saved = {} if found is None else json.loads(found.data)
+    return LastCall({}, "", {})._replace(**saved)
+
+
+def save_last_call(connection: Connection, name: str, call: LastCall) -> None:
+    data = json.dumps(call._asdict()).encode()
+    connection.in_store(lambda store: store.commit({}, {store_schema.queue_cell(name): data}))
