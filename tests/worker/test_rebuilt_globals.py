@@ -4,6 +4,7 @@ import importlib
 import sys
 import warnings
 
+import nbformat
 import pytest
 
 import hexdag_lab as hx
@@ -75,6 +76,19 @@ def result(lab, names, **options):
 def test_a_global_that_cannot_be_pickled_is_built_again(cells, lab, made):
     with warnings.catch_warnings(action="error"):
         assert result(lab, cells(SOLVE, made)) == "large"
+
+
+def test_a_deleted_cell_still_builds_its_global(cells, lab, tmp_path, monkeypatch):
+    nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(SOLVE)]), tmp_path / "desk.ipynb")
+    monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "desk.ipynb"))
+    assert result(lab, cells("runner = Runner(model='large')", SOLVE)) == "large"
+
+
+def test_a_global_whose_cell_the_kernel_has_forgotten_is_refused_with_advice_that_works(cells, lab):
+    names = cells("runner = Runner(model='large')", "%reset -f in\nimport linecache\nlinecache.cache.clear()", SOLVE)
+    with pytest.raises(hx.HexdagError, match=r"runner.*setup="):
+        result(lab, names)
+    assert result(lab, cells("def configure():\n    global runner\n    runner = Runner(model='large')")) == "large"
 
 
 def test_the_run_lists_the_statements_without_keys(cells, lab):
