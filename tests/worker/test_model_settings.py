@@ -165,3 +165,21 @@ def test_what_a_module_has_set_on_the_worker_stays(monkeypatch):
 def test_the_users_own_module_named_agents_has_no_settings(monkeypatch):
     monkeypatch.setitem(sys.modules, "agents", ModuleType("agents"))
     assert "agents" not in model_settings.read()
+
+
+def test_the_key_of_a_setup_does_not_replace_the_programs_in_the_next_run(run_program):
+    needs("agents")
+    lines, *_ = run_program("""
+import agents
+agents.set_default_openai_key("ours", use_for_tracing=False)
+
+def prepare():
+    agents.set_default_openai_key("theirs", use_for_tracing=False)
+
+def key():
+    return agents.models._openai_shared.get_default_openai_key()
+
+for setup in (prepare, None):
+    print(lab.start(hx.Dag.of(hx.node(key, setup=setup))).wait(90)["key"])
+""")
+    assert lines == ["theirs", "ours"]

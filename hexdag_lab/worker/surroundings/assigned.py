@@ -99,8 +99,9 @@ def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> Assig
 
 def _setting_of_call(lost: AssignedSetting) -> AssignedSetting | None:
     place = lost.place
-    copied = model_settings.read().get(place.package, {})  # these are also undone there
-    if place.package in sys.stdlib_module_names or place.name in copied:
+    copied = model_settings.read().get(place.package, {})
+    is_undone_elsewhere = place.name in copied and not lost.setups  # that covers only the program's own value
+    if place.package in sys.stdlib_module_names or is_undone_elsewhere:
         return None
     if place.package == "agents":
         return AssignedSetting(place, is_setter=True)
