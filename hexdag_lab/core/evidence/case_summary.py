@@ -1,0 +1,289 @@
+"""What the test of a proposal has found on past cases, for the card, for agents and for the vote."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property
+from typing import Literal, NamedTuple
+
+from ..base.wording import counted, listed
+from ..runs.action_diff import ActionChange, diff_actions
+from ..runs.case_runs import CaseRun, ComparedCase
+from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
+from .figures import HoldoutVerdict
+from .verdict_rule import Ruling
+
+MIN_USES = 3  #: right cases that call a tool, so that its absence on the other side is hardly chance
+
+ComparedKind = Literal["bad", "good", "test", "judge", "calls"]
+
+
+class ComparedRow(NamedTuple):
+    """A row of the card, with the counts of both sides' first runs.
+
+    Attributes:
+        name: That of the test or the tool, which also stands in `label`.
+        keys: All cases of the row. `differing` has those whose sides differ in it.
+    """
+
+    kind: ComparedKind
+    name: str
+    label: str
+    current: int
+    proposed: int
+    keys: tuple[str, ...]
+    differing: tuple[str, ...]
+    note: str = ""
+
+
+@dataclass(frozen=True)
+class CasesSummary:
+    """The result of a proposal's test so far. Each case has one status in `tallies`, so none drops out unseen.
+
+    Attributes:
+        earlier_looks: The earlier tests against this version. Each halves the risk of a false "better".
+        is_outdated: Whether the queue's version or the proposal has changed since.
+    """
+
+    cases: tuple[ComparedCase, ...]
+    earlier_looks: int = 0
+    is_outdated: bool = False
+
+    @cached_property
+    def tallies(self) -> Mapping[str, CaseTally]:
+        """The status of each case, and which of its runs were right."""
+        tallies = {}
+        for case in self.cases:
+            tally = tally_case(case)
+            if tally.status == "fixed" and case.key in self.to_read:
+                tally = tally._replace(status="same")
+            elif tally.status == "fixed" and not case.is_rated and self.unused_tools:
+                why = f"it passes, but the proposed version never calls {listed(self.unused_tools)}"
+                tally = tally._replace(status="not_checked", why=why)
+            tallies[case.key] = tally
+        return tallies
+
+    @property
+    def fixed(self) -> list[str]:
+        """The cases that are right only as proposed, in all runs."""
+        return self._keys("fixed")
+
+    @property
+    def broken(self) -> list[str]:
+        """The cases that are right only in the current version, or fail only as proposed, in all runs."""
+        return self._keys("broken")
+
+    @property
+    def varies(self) -> list[str]:
+        """The cases whose runs disagree on one side."""
+        return self._keys("varies")
+
+    @property
+    def not_checked(self) -> list[str]:
+        """The cases about which the test says nothing. `tallies[key].why` has the reason."""
+        return self._keys("not_checked")
+
+    @property
+    def running(self) -> list[str]:
+        """The cases that need further runs."""
+        return self._keys("running")
+
+    @cached_property
+    def to_read(self) -> list[str]:
+        """The bad cases without `expect`, which only a person can judge."""
+        bad = (case for case in self._paired if case.role == "bad")
+        return [case.key for case in bad if all(run.meets_rating is None for run in case.current + case.proposed)]
+
+    @property
+    def other_results(self) -> list[str]:
+        """The cases in which a stage's result differs."""
+        return [case.key for case in self._paired if case.current[0].results != case.proposed[0].results]
+
+    @property
+    def read_today(self) -> list[str]:
+        """The cases with a new lookup, which may have seen what the real case did."""
+        return [case.key for case in self.cases if any(run.has_read_today for run in case.current + case.proposed)]
+
+    @cached_property
+    def action_changes(self) -> Mapping[str, list[ActionChange]]:
+        """How the actions of the first runs differ, for the cases in which they do."""
+        changes = {case.key: diff_actions(case.current[0].actions, case.proposed[0].actions) for case in self._paired}
+        return {key: found for key, found in changes.items() if found}
+
+    @cached_property
+    def unused_tools(self) -> list[str]:
+        """The tools that right cases need now, and that the proposed version never calls.
+
+        An agent that does nothing passes each test that forbids something.
+        """
+        right = [case.current[0] for case in self._paired if is_right(case, case.current[0])]
+        uses = Counter(tool for run in right for tool in _tools_in([run]))
+        called = _tools_in(run for case in self.cases for run in case.proposed)
+        return sorted(tool for tool, count in uses.items() if count >= min(MIN_USES, len(right)) and tool not in called)
+
+    @property
+    def current_price(self) -> Fraction | None:
+        """The mean price of a case in the current version; None if it is unknown."""
+        return _mean_price([case.current[0] for case in self._paired])
+
+    @property
+    def proposed_price(self) -> Fraction | None:
+        """The mean price of a case as proposed; None if it is unknown."""
+        return _mean_price([case.proposed[0] for case in self._paired])
+
+    @property
+    def cost(self) -> Fraction:
+        """What the test has cost."""
+        return sum((run.paid for case in self.cases for run in case.current + case.proposed), Fraction(0))
+
+    @property
+    def verdict(self) -> HoldoutVerdict:
+        """Whether more of the drawn cases pass all tests than chance would explain."""
+        return self._ruling.verdict
+
+    @property
+    def why(self) -> str:
+        """What the verdict rests on."""
+        return self._ruling.why
+
+    @property
+    def headline(self) -> str:
+        """The answer in a sentence or two, such as "Fixes 5 rated cases, and breaks none."."""
+        total = len(self.cases)
+        if self.running:
+            return f"Testing: {total - len(self.running)} of {counted(total, 'case')} done."
+        if len(self.not_checked) == total:
+            return "No case could be checked."
+        text = f"Fixes {self._count(self.fixed) or 'no case'}, and breaks none."
+        if self.broken:
+            text = f"Breaks {self._count(self.broken)}, and fixes {self._count(self.fixed) or 'none'}."
+        if self.not_checked:
+            text = f"{len(self.not_checked)} of {total} cases could not be checked. {text}"
+        if self.unused_tools:
+            text = f"Never calls {listed(self.unused_tools)}. {text}"
+        if self.verdict == "worse":
+            text = f"Fails the tests more often. {text}"
+        return text
+
+    @property
+    def objection(self) -> str:
+        """Why agents alone cannot apply the change; "" if the test does not stand in their way."""
+        if self.is_outdated:
+            return "its test is outdated"
+        if self.running or not self.cases:
+            return "its test has not ended"
+        if self.broken:
+            return f"it breaks {counted(len(self.broken), 'case')}"
+        if self.verdict == "worse":
+            return 'the verdict of its test is "worse"'
+        if self.unused_tools:
+            return f"it never calls {listed(self.unused_tools)}"
+        if self.not_checked:
+            return f"its test could not check {counted(len(self.not_checked), 'case')}"
+        return ""
+
+    @cached_property
+    def rows(self) -> list[ComparedRow]:
+        """The rows of the card, but for the prices."""
+        others = [case for case in self.cases if not case.is_rated]
+        rows = [self._rated_row("bad"), self._rated_row("good")]
+        tests = {name for case in self.cases for run in case.current + case.proposed for name in run.tests}
+        rows += [self._test_row(name, others or self.cases) for name in sorted(tests)]
+        rows += self._call_rows(others or self.cases)
+        return [row for row in rows if row.keys]
+
+    @cached_property
+    def _paired(self) -> list[ComparedCase]:
+        return [case for case in self.cases if _is_paired(case)]
+
+    @cached_property
+    def _ruling(self) -> Ruling:
+        if self.running:  # whoever watches a verdict move can stop at a lucky moment
+            return Ruling("unchecked", "The test has not ended.")
+        ruling = rule_on_cases(self.cases, self.earlier_looks)
+        if ruling.verdict == "better" and self.unused_tools:
+            return Ruling("unclear", f"It may pass only because it never calls {listed(self.unused_tools)}.")
+        return ruling
+
+    def _keys(self, status: CaseStatus) -> list[str]:
+        return [key for key, tally in self.tallies.items() if tally.status == status]
+
+    def _count(self, keys: Sequence[str]) -> str:
+        rated = len({case.key for case in self.cases if case.is_rated}.intersection(keys))
+        counts = {"rated case": rated, "other case" if rated else "case": len(keys) - rated}
+        return " and ".join(counted(count, noun) for noun, count in counts.items() if count)
+
+    def _rated_row(self, role: Literal["bad", "good"]) -> ComparedRow:
+        cases = [case for case in self.cases if case.role == role and case.key not in self.to_read]
+        label = f"{counted(len(cases), 'case')} rated {role} {'is' if len(cases) == 1 else 'are'} right"
+        row = _count_row(role, "", label, cases, is_right)
+        statuses = Counter(self.tallies[key].status for key in row.keys)
+        return row._replace(note=_spell({"by chance": statuses["varies"], "not checked": statuses["not_checked"]}))
+
+    def _test_row(self, name: str, cases: Sequence[ComparedCase]) -> ComparedRow:
+        label = f"{name} in {self._name_group(cases)}"
+        row = _count_row("test", name, label, cases, lambda _, run: bool(run.tests.get(name)))
+        if name in judges_in(self.cases):
+            return row._replace(kind="judge", note="a judge, which is not in the verdict")
+        if missing := len(set(self.not_checked).intersection(row.keys)):
+            return row._replace(note=f"{missing} not checked")
+        if row.current != row.proposed and self.verdict == "unclear":
+            return row._replace(note="may be chance")
+        return row
+
+    def _call_rows(self, cases: Sequence[ComparedCase]) -> Iterator[ComparedRow]:
+        in_group = _tools_in(run for case in cases for run in case.current[:1] + case.proposed[:1])
+        for tool in sorted(_tools_in(run for case in self._paired for run in (case.current[0], case.proposed[0]))):
+            yield self._call_row(tool, cases if tool in in_group else self.cases)
+
+    def _call_row(self, tool: str, cases: Sequence[ComparedCase]) -> ComparedRow:
+        label = f"calls of {tool} in {self._name_group(cases)}"
+        row = _count_row("calls", tool, label, cases, lambda _, run: sum(call.tool == tool for call in run.actions))
+        changes = [
+            (key, one.change) for key in row.keys for one in self.action_changes.get(key, ()) if one.tool == tool
+        ]
+        kinds: Counter[str] = Counter(kind for _, kind in changes)
+        kinds["reworded"] = kinds.pop("text", 0)
+        note = "texts differ" if changes and kinds["reworded"] == len(changes) else _spell(kinds)
+        return row._replace(differing=tuple(dict(changes)), note=note)
+
+    def _name_group(self, cases: Sequence[ComparedCase]) -> str:
+        return counted(len(cases), "other case" if len(cases) < len(self.cases) else "case")
+
+
+def _count_row(
+    kind: ComparedKind,
+    name: str,
+    label: str,
+    cases: Sequence[ComparedCase],
+    count: Callable[[ComparedCase, CaseRun], int],
+) -> ComparedRow:
+    paired = [case for case in cases if _is_paired(case)]
+    current = {case.key: count(case, case.current[0]) for case in paired}
+    proposed = {case.key: count(case, case.proposed[0]) for case in paired}
+    differing = tuple(key for key in current if current[key] != proposed[key])
+    keys = tuple(case.key for case in cases)
+    return ComparedRow(kind, name, label, sum(current.values()), sum(proposed.values()), keys, differing)
+
+
+def _is_paired(case: ComparedCase) -> bool:
+    """A run that was cut short would look as if it had dropped actions, and saved money."""
+    return all(runs and runs[0].outcome != "not_checked" for runs in (case.current, case.proposed))
+
+
+def _tools_in(runs: Iterable[CaseRun]) -> set[str]:
+    return {call.tool for run in runs for call in run.actions}
+
+
+def _mean_price(runs: Sequence[CaseRun]) -> Fraction | None:
+    prices = [run.price for run in runs if run.outcome == "done"]
+    if not prices or None in prices:
+        return None
+    return sum(filter(None, prices), Fraction(0)) / len(prices)
+
+
+def _spell(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{count} {what}" for what, count in counts.items() if count)
