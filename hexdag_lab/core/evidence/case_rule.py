@@ -57,7 +57,7 @@ def tally_case(case: ComparedCase) -> CaseTally:
         if not current and old.outcome == new.outcome == "failed":
             return CaseTally("not_checked", why=f"it fails on both sides: {new.why}")
         # A crash counts against the proposal, also in a case that was wrong before.
-        is_about_crash = case.proposed[0].outcome == "failed"
+        is_about_crash = case.proposed[0].outcome == "failed" and not is_right(case, case.current[0])
         current += (old.outcome == "done" if is_about_crash else is_right(case, old),)
         proposed += (new.outcome == "done" if is_about_crash else is_right(case, new),)
         status = _status_of(current, proposed)

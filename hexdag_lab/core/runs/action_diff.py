@@ -118,7 +118,7 @@ def is_same_but_for_prose(old: Any, new: Any) -> bool:
     """Compare JSON data. Texts of four words or more may differ, if they have the same numbers and addresses."""
     if isinstance(old, Mapping) and isinstance(new, Mapping):
         return old.keys() == new.keys() and all(is_same_but_for_prose(old[name], new[name]) for name in old)
-    if isinstance(old, list) and isinstance(new, list):
+    if isinstance(old, list | tuple) and isinstance(new, list | tuple):  # the journal turns lists into tuples
         return len(old) == len(new) and all(map(is_same_but_for_prose, old, new))
     if isinstance(old, str) and isinstance(new, str) and old != new:
         facts = _facts_in(old)
