@@ -170,6 +170,8 @@ def test_a_retry_in_a_renamed_stage_asks_before_it_acts_again(lab, book):
     change_to(desk, resolve)
     desk.retry(items=["A"])
     settle(desk)
+    (done_before,) = desk.state.proposals[request_of(desk, "A").id].call.done_before
+    assert done_before.startswith("refund(")
     request_of(desk, "A").vote(ME, "it was done")
     desk.wait(PATIENCE)
     assert desk.cases["A"].results["resolve"] == "paid 1"

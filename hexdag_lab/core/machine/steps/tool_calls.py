@@ -305,7 +305,7 @@ class AnnouncedCall(AnnouncedStep):
             intent.digest,
             intent.code,
             needs_person=self._why_person(left_out, earlier),
-            done_before=self._done_before() if differs else (),
+            done_before=self._done_before(earlier) if differs else (),
             is_private=intent.is_private or _has_private_input(self.step.state, self.node, intent.place),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
             injected=intent.injected,
@@ -317,8 +317,10 @@ class AnnouncedCall(AnnouncedStep):
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
 
-    def _done_before(self) -> tuple[str, ...]:
+    def _done_before(self, earlier: EarlierCall | None) -> tuple[str, ...]:
         actions = list({entry.action_key: entry for entry in self.current.actions()}.values())
+        if earlier is not None and (moved := self.step.state.steps.entries[earlier.step]).node != self.node:
+            actions.append(moved)
         return tuple(call_text(entry.intent.name, entry.arguments) for entry in actions[-MAX_DONE_BEFORE:])
 
     def _why_person(self, left_out: list[StepEntry], earlier: EarlierCall | None) -> str:
