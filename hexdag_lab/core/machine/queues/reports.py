@@ -65,9 +65,12 @@ def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
 
 def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
     by_stage = defaultdict[str, list[CallIntent]](list)
-    for intent in m.report.intents:
-        by_stage[_stage_of(step.state, intent)].append(intent)
     granted = dict[str, CallGrant]()
+    for intent in m.report.intents:
+        if _is_of_cancelled_case(step.state, intent):
+            granted[intent.id] = CallGrant("wait")  # until its walker stops that case
+        else:
+            by_stage[_stage_of(step.state, intent)].append(intent)
     for stage, intents in by_stage.items():
         report = CallReport(tuple(intents), routes=m.report.routes)
         source = CallSource(stage, m.fence, worker=m.worker, is_walker=True)
@@ -76,6 +79,15 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
             grants.note_refusal(step, replace(m, node=stage, report=report), stage_grants)
         granted.update(zip((intent.id for intent in intents), stage_grants, strict=True))
     return tuple(granted[intent.id] for intent in m.report.intents)
+
+
+def _is_of_cancelled_case(state: RunState, intent: CallIntent) -> bool:
+    """A call inside a tool does not count, because a running action finishes."""
+    place = intent.place
+    if place is None or not place.stage or place.scope != place.root or intent.agent or intent.id in state.ledger.open:
+        return False
+    case = queue_of(state).case(place.item)
+    return case is not None and case.state == "cancelled"
 
 
 def _stage_of(state: RunState, intent: CallIntent) -> str:
