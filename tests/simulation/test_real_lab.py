@@ -5,6 +5,7 @@ A failure lists what the user did, below the call that plays it again.
 
 import pytest
 
+from hexdag_lab.core.machine.queues import commands
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
@@ -12,6 +13,7 @@ from tests.depth import either
 from tests.simulation.real_lab.bank import Outage
 from tests.simulation.real_lab.machine import Machine
 from tests.simulation.real_lab.oracle import Violation
+from tests.simulation.real_lab.queue_machine import PolledQueueMachine, QueueMachine
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -57,3 +59,24 @@ def test_the_oracle_notices_a_rule_that_is_switched_off(monkeypatch, owner, name
     monkeypatch.setattr(Machine, "VOTES", ("approve",))
     with pytest.raises(Violation, match=f"^{law}"):
         WithGatewayTimeout.play(0, [(move, 0) for move in moves])
+
+
+@pytest.mark.parametrize("seed", range(either(4, 100)))
+def test_each_case_of_a_queue_ends_and_acts_as_it_would_alone_on_its_version(seed):
+    machine = PolledQueueMachine if seed % 2 else QueueMachine
+    moves = machine.draw(seed, MOVES)
+    try:
+        machine.play(seed, moves)
+    except Violation as violation:
+        raise machine.shrink(seed, moves, violation) from None
+
+
+@pytest.mark.parametrize("seed", range(either(1, 10)))
+def test_so_does_each_case_on_dask(dask, seed):
+    QueueMachine.play(seed, QueueMachine.draw(seed, MOVES), pool=dask)
+
+
+def test_the_oracle_notices_the_request_of_a_cancelled_case(monkeypatch):
+    monkeypatch.setattr(commands, "drop_requests", lambda *_: None)
+    with pytest.raises(Violation, match=r"^dead request"):
+        QueueMachine.play(0, [("cancel", 0)])

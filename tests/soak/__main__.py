@@ -1,12 +1,14 @@
 """A lab that people and agents use for an hour while things break: is anything lost, doubled or left behind?
 
-    python -m tests.soak [MINUTES] [--store KIND] [--seed NUMBER] [--every SECONDS] [--keep] [--write]
+    python -m tests.soak [MINUTES] [--store KIND] [--seed NUMBER] [--every SECONDS] [--runs N] [--queues N] [--keep]
+                         [--write]
 
 Five runs live at any time, on the lab's own Dask cluster with two workers, with a standby. Three people and three
 agents propose, vote, retry, revert and set results; two dashboards with a browser each and a notebook watch. A fault
 comes every few seconds, from the seed. What was acknowledged, executed and returned is noted apart from the journal,
 and compared with it. Ends with 1 if there are findings. Needs Debian's chromium; connections drop only for root.
-In each run, the items of one map call tools, and wait in place for votes and answers.
+In each run, the items of one map call tools, and wait in place for votes and answers. A queue beside them has
+the same tools, and people add, retry and cancel its cases, and change its stages.
 """
 
 from __future__ import annotations
@@ -32,9 +34,9 @@ from tests.servers import consul_program
 from .checks import FLAT, Checked, grown, left_behind
 from .faults import Faults
 from .people import Team, agents
+from .queue import QueueTeam
 from .stage import MARK, Watchers, stage
 
-TEAMS = 5
 HEAD = """\
 | store | minutes | faults | results | changes applied | decisions acknowledged | findings | memory |
 | --- | --- | --- | --- | --- | --- | --- | --- |"""
@@ -47,6 +49,8 @@ def main() -> int:
     parser.add_argument("--store", default="sqlite", choices=("sqlite", "redis", "valkey", "etcd", "consul"))
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the faults and the people")
     parser.add_argument("--every", type=float, default=1.25, help="seconds from a fault to the next, on average")
+    parser.add_argument("--runs", type=int, default=5, help="how many runs live at any time")
+    parser.add_argument("--queues", type=int, default=1, help="how many queues live beside them")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     parser.add_argument("--keep", action="store_true", help="keep the lab and the notes of the witnesses")
     options = parser.parse_args()
@@ -92,7 +96,8 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
             with ended:
                 checked.add(run, witness, known)
 
-        teams = [Team(lab, number, options.seed, folder, check) for number in range(TEAMS)]
+        kinds = [Team] * options.runs + [QueueTeam] * options.queues
+        teams = [kind(lab, number, options.seed, folder, check) for number, kind in enumerate(kinds)]
         watchers = Watchers(folder, store)
         faults = Faults(service, server, options.seed, options.every, folder / "faults.log")
 
@@ -133,7 +138,7 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
         print("left out:", text, file=sys.stderr)
     print(", ".join(f"{count} {kind}" for kind, count in faults.struck.most_common()))
     print(", ".join(f"{name} {by:.2f}x" for name, by in growth.items()))
-    print(f"{checked.count['actions']} actions of tools")
+    print(f"{checked.count['actions']} actions of tools, {checked.count['cases']} cases of queues")
     figures = [checked.count[kind] for kind in ("results", "changes", "decisions")]
     cells = [
         options.store,

@@ -20,6 +20,7 @@ from hexdag_lab.testing.audit import broken_holds
 
 from .desk import DESK, read_book, wrong_actions
 from .people import Acknowledged
+from .queue import wrong_cases
 from .stage import MARK
 from .work import AT_ONCE, BY_HAND, ITEMS, MAP, Witness
 
@@ -42,8 +43,11 @@ class Checked:
 
         Nothing is counted before all is read, so that it can be tried again when the store does not answer."""
         events, found = run.events(), Witness(witness)
-        told = [*_lost(events, known), *_results(run, events, found), *_unexplained(run, events, found)]
-        told += _items(run, events, witness)
+        told = list(_lost(events, known))
+        if isinstance(run, hx.Queue):
+            told += wrong_cases(run, witness)
+        else:
+            told += [*_results(run, events, found), *_unexplained(run, events, found), *_items(run, events, witness)]
         told += wrong_actions(run, witness)
         told += broken_holds(events)
         told += [f"the audit: {finding}" for finding in audit(self._store, run.id).findings]
@@ -56,6 +60,7 @@ class Checked:
         self.count["results"] += kinds["NodeSucceeded"]
         self.count["decisions"] += len(set(known))
         self.count["actions"] += sum(line.startswith(("greet", "refund")) for line in read_book(witness))
+        self.count["cases"] += len({event.key for event in events if event.kind == "CaseEnded"})
         self.count["holds"] += kinds["HoldBegan"]
         self.count["changes"] += kinds["ProposalApplied"]
 

@@ -90,7 +90,7 @@ class Team(threading.Thread):
 
     def _live(self, witness: Path, policy: Any) -> None:
         """One run, from its start to the moment after which nothing changes any more."""
-        run = self._insist(lambda: self._begun(pipeline(witness, self.draw), policy))
+        run = self._insist(lambda: self._begun(witness, policy))
         known: set[Acknowledged] = set()
         until = time.monotonic() + LIFE
         acts = self._acts(run, witness)
@@ -100,19 +100,22 @@ class Team(threading.Thread):
         self._insist(lambda: self._settled(run, witness))
         self._insist(lambda: self._checked(run, witness, known))
 
-    def _begun(self, dag: hx.Dag, policy: Any) -> hx.Run:
+    def _begun(self, witness: Path, policy: Any) -> hx.Run:
         if self.run_id in {row.id for row in self.lab.runs()}:  # started, and the answer was lost
             return self.lab.attach(self.run_id)
-        return self.lab.start(dag, run_id=self.run_id, policy=policy)
+        return self.lab.start(pipeline(witness, self.draw), run_id=self.run_id, policy=policy)
 
-    def _settled(self, run: hx.Run, witness: Path) -> bool:
-        """Decide what is open, let the run rest, and finish it."""
+    def _decide_all(self, run: hx.Run, witness: Path) -> None:
         for p in run.proposals.values():
             if p.state == "OPEN" and p.kind == "tool_call":
                 self.log.tried(lambda p=p: _voted(p, PEOPLE[0], "approve", witness))
             elif p.state == "OPEN":
                 self.log.tried(lambda p=p: p.withdraw(p.by))
         self._answers(run, witness)
+
+    def _settled(self, run: hx.Run, witness: Path) -> bool | None:
+        """Decide what is open, let the run rest, and finish it."""
+        self._decide_all(run, witness)
         with suppress(hx.RunFailed):
             run.wait(5)  # not longer: agents may still propose something, which has to be withdrawn as well
         run.finish()

@@ -30,6 +30,7 @@ class Bank(HTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.orders = []
         self.outages = {}  # by key and tool, so that a seed does not depend on which item comes first
+        self.gates = {}  # by key: a barrier that its next order passes twice, between the booking and the answer
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
     def __exit__(self, *_):
@@ -44,6 +45,9 @@ class _Handler(BaseHTTPRequestHandler):
         status, books = bank.outages.pop((key, tool), (200, True))
         receipt = f"receipt {len(bank.orders)}" if books else ""
         bank.orders.append(Order(key, tool, arguments, code, receipt))
+        if gate := bank.gates.pop(key, None):
+            gate.wait()
+            gate.wait()
         if status is not None:
             self.send_response(status)
             self.send_header("Content-Length", str(len(receipt)))

@@ -1,7 +1,7 @@
 """A seeded user of a real `Lab`, who changes tickets and code, decides, and restarts.
 
 After each move the run comes to a standstill, and all laws are checked. A new move is a method with `@move`. Another
-kind of run is a subclass with its own `start`, `send_tickets`, `send_code` and `check_results`.
+kind of run is a subclass, such as `QueueMachine`.
 """
 
 import itertools
@@ -101,11 +101,21 @@ class Machine:
         self.oracle.check_ledger()
         self.oracle.check_record(self.run.actions)
         for request in inbox:
-            self.shown_code.setdefault(request.id, self.program.code_of(self.step_of(request).name))
+            step = self.step_of(request)
+            self.shown_code.setdefault(request.id, self.program_of(step.place.item).code_of(step.name))
             self.check_request(request)
-        require(inbox or self.run.status != "RUNNING", "stuck", "it runs, and asks nothing")
+        self.check_standstill(inbox)
         self.check_results()
         return sorted(inbox, key=lambda each: (self.node_of(each), str(self.step_of(each).place.item)))
+
+    def check_standstill(self, inbox):
+        require(inbox or self.run.status != "RUNNING", "stuck", "it runs, and asks nothing")
+
+    def program_of(self, key):
+        return self.program
+
+    def has_failures(self):
+        return any(row.state == "failed" for name in STAGES for row in self.run.items(name))
 
     def node_of(self, request):
         return request.node if is_question(request) else request.step.node
@@ -118,7 +128,8 @@ class Machine:
         step = self.step_of(request)
         if self.is_reached(request):
             require(step.place.item in self.tickets, "dead request", f"{step.place.item} is gone: {request}")
-            is_called = step.kind == "question" or self.program.places[step.name] == self.node_of(request)
+            places = self.program_of(step.place.item).places
+            is_called = step.kind == "question" or places[step.name] == self.node_of(request)
             require(is_called, "dead request", f"its call is gone: {request}")
 
     def check_results(self):
@@ -137,7 +148,7 @@ class Machine:
             return {"open": len(self.settle()), "orders": len(self.bank.orders), "calls": len(self.model.asked)}
 
         before = costs()
-        has_failures = any(row.state == "failed" for name in STAGES for row in self.run.items(name))
+        has_failures = self.has_failures()
         yield
         after = costs()
         require(has_failures or after == before, "needless", f"{before} became {after}")
@@ -332,7 +343,7 @@ class Machine:
             self.oracle.reject(key, tool)
         if choice in ("reject", WAS_DONE):
             proposal.vote(ME, choice)
-            return
+            return choice
         options = {}
         if choice == "correct":
             arguments = options["arguments"] = {"amount": arguments["amount"] - 5}
@@ -344,6 +355,7 @@ class Machine:
         self.settle()
         sent = [order[:3] for order in self.bank.orders[orders:]]
         require(not is_due or (key, tool, arguments) in sent, "dead request", f"its yes has sent {sent}")
+        return choice
 
     def finish(self):
         """Whatever has happened, the run succeeds once the faults are gone and everything is decided."""

@@ -1,0 +1,97 @@
+"""The law of queues. The world's ledger adds that of actions: none is repeated, skipped or unapproved."""
+
+from collections import Counter, defaultdict
+
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.queues.table import graph_of
+from hexdag_lab.testing.simpool import Broken
+
+
+def require(holds, text):
+    if not holds:
+        raise Broken(text)
+
+
+class QueueLaw:
+    """Follows the journal with books of its own. `notes` says what each result was really made from."""
+
+    def __init__(self, notes):
+        self.accepted = set()  # as told to clients
+        self._notes = notes
+        self._newest = 1
+        self._digests, self._versions, self._ends = {}, {}, {}
+        self._leases = Counter()
+        self._finished = defaultdict(set)
+
+    def follow(self, event, state):
+        match event:
+            case ev.VersionCommitted():
+                self._newest = event.version
+            case ev.CasesAdded():
+                for case in event.cases:
+                    require(not self._leases[case.key], f"{case.key} takes a new value after it has begun")
+                    self._digests[case.key] = case.digest
+            case ev.CasesLeased():
+                for key in event.keys:
+                    self._check_lease(key, event.version)
+            case ev.StepReached(state="running") if event.step.kind == "action":
+                place = event.step.place
+                require(self._is_leased(place.item, place.lease), f"{place.item} acts without its lease")
+            case ev.StageEnded():
+                self._check_result(event, state)
+            case ev.CaseEnded():
+                self._check_ending(event, state)
+            case ev.CaseRetried():
+                require(self._ends.pop(event.key, None) == "failed", f"{event.key} is retried, and has not failed")
+                del self._versions[event.key]
+                self._finished[event.key] &= set(event.keeps)
+
+    def _is_leased(self, key, lease):
+        return key not in self._ends and lease == self._leases[key]
+
+    def _check_lease(self, key, version):
+        require(key not in self._ends, f"{key} starts after its end")
+        require(self._versions.setdefault(key, self._newest) == version, f"{key} leaves its version")
+        self._leases[key] += 1
+
+    def _check_result(self, event, state):
+        key, note = event.key, self._notes[event.result.value.sha256]
+        require(note["case"] == [key, self._digests[key], self._leases[key]], f"{key} has the result of {note['case']}")
+        require(note["version"] == self._versions[key], f"{key} leaves its version")
+        nodes = state.versions[self._versions[key] - 1].dag.nodes
+        for name, _, sha in note["shared"]:
+            require(self._notes[sha]["code"] == nodes[name].code.digest.hex(), f"{key} has {name} of another version")
+        require(event.node not in self._finished[key], f"{key} passes {event.node} twice")
+        self._finished[key].add(event.node)
+
+    def _check_ending(self, event, state):
+        key = event.key
+        require(key not in self._ends or (self._ends[key], event.state) == ("failed", "cancelled"), f"{key} ends twice")
+        self._ends[key] = event.state
+        if event.state == "done":
+            stages = graph_of(state, self._versions[key]).stages
+            require(self._finished[key].issuperset(stages), f"{key} is done without all its stages")
+
+    def check_requests(self, state):
+        """Each request has a case that waits for it, and each asking case has a request."""
+        waiting = defaultdict(set)
+        for id_, request in state.steps.waits.items():
+            waiting[request].add(state.steps.entries[id_].intent.place.item)
+        requests = [proposal.id for proposal in state.open_proposals() if proposal.call is not None]
+        requests += [question.id for question in state.open_questions()]
+        for request in requests:
+            require(waiting[request] - self._ends.keys(), f"the request {request} is dead")
+        asked_about = {key for request in requests for key in waiting[request]}
+        for key, case in state.queue.cases.items():
+            require(case.state != "asking" or key in asked_about, f"{key} is asking, and has no request")
+
+    def check_end(self, state):
+        queue = state.queue
+        for key in sorted(self.accepted):
+            require(queue.case(key), f"{key} is lost")
+            require(queue.case(key).state == self._ends.get(key), f"{key} never ends: it is {queue.case(key).state}")
+        for name, count in Counter(self._ends.values()).items():
+            require(queue.count(name) == count, f"{count} cases are {name}, not {queue.count(name)}")
+        require(not queue.walkers, "a walker is left")
+        require(not state.steps.running, "an action runs for ever")
+        require(not state.ledger.open, "money is set aside for ever")
