@@ -25,6 +25,7 @@ export type ToServer =
   | DoSteer
   | DoTell
   | DoRetry
+  | DoCase
   | DoRerun
   | DoStale
   | DoRevert
@@ -349,14 +350,23 @@ export interface DoTell {
   text: string;
 }
 /**
- * Retry a failed node or case, or all of them.
+ * Retry a failed node, or all of them.
  */
 export interface DoRetry {
   t: "do";
   n: number;
   act: "retry";
-  case?: string;
   node?: string;
+}
+/**
+ * Retry or cancel one case of a queue.
+ */
+export interface DoCase {
+  t: "do";
+  n: number;
+  act: "case";
+  verb: "retry" | "cancel";
+  key: string;
 }
 /**
  * Rerun a finished node.
@@ -829,6 +839,7 @@ export interface OldItem {
  */
 export interface OpenedCase {
   key: string;
+  cost: string;
   stages: CaseStage[];
 }
 /**
