@@ -53,8 +53,8 @@ from ...model_calls.request import ModelRequest, schema_order
 from ...model_calls.response import ResponseReader
 from ...model_calls.texts import CallTexts, TextReader, TextWriter
 from ...step_tickets import Activity, Decision, StepTicket, Ticket
-from .gathering import let_news_gather
-from .waits import AttemptWaits, StepNews
+from .gathering import LINGER, MAX_LINGER, TOOL_CROWD, let_news_gather
+from .waits import AttemptWaits, StepNews, ToolEnded
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
 CROWD = 32  #: calls in flight, from which reports are spaced out
@@ -284,6 +284,7 @@ class AttemptCalls:
         self._is_reporting = False
         self._has_steps = False  # until it has a tool, a question or a wait, `waits` has nothing to do
         self._has_tools = False
+        self._released = 0  # callers of tools in the last report, which are likely to be back at once
 
     def put(self, news: _News) -> None:
         with self._lock:
@@ -382,8 +383,11 @@ class AttemptCalls:
         is_urgent = bool(self._waiting) or (self._has_steps and self.waits.is_urgent)
         with suppress(Empty):
             news.append(self._news.get(timeout=POLL_INTERVAL if is_urgent else IDLE_SECONDS))
-            while not self._news.empty():
-                news.append(self._news.get())
+            until = time.monotonic() + (MAX_LINGER if self._released >= TOOL_CROWD else 0.0)
+            while not self._news.empty() or time.monotonic() < until:
+                news.append(self._news.get(timeout=LINGER))
+        self._released = sum(isinstance(each, StepTicket | ToolEnded) for each in news)
+        self._has_tools = self._has_tools or self._released > 0
         news[:0], self._waiting = self._waiting, []
         with self._lock:
             self._is_reporting = bool(news or self.waits.parked) or is_urgent or not self._news.empty()
@@ -405,7 +409,6 @@ class AttemptCalls:
         for ticket in given_up:
             self.waits.unpark(ticket)
         self._has_steps = self._has_steps or any(isinstance(each, StepNews) for each in news)
-        self._has_tools = self._has_tools or any(isinstance(each, StepTicket) for each in news)
         asking = [*self.waits.hear(news), *news] if self._has_steps else news
         tickets = [each for each in asking if isinstance(each, AttemptTicket) and each not in given_up]
         tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]

@@ -7,6 +7,8 @@ import time
 IDLE_SHARE, MAX_IDLE_INTERVAL = 0.05, 0.02  #: between two reports: a share of a call's time, up to these seconds
 BUSY_SHARE, MAX_BUSY_INTERVAL = 0.25, 0.08  #: the same, while the process has other work
 SAMPLE = 0.005  #: seconds over which it measures that
+TOOL_CROWD = 3  #: callers of tools in one report, from which the next report waits for them
+LINGER, MAX_LINGER = 0.002, 0.01  #: seconds that it waits for the next of them, and for all
 
 
 def let_news_gather(since: float, call_seconds: float) -> None:

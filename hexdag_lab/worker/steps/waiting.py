@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
-from concurrent import futures
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any
@@ -19,13 +18,16 @@ POLL_INTERVAL = 0.25  #: seconds; a thread that waits without end cannot be inte
 
 def wait_in_place(decision: Future[Any]) -> None:
     """Block until a step is decided, and let other tasks and jobs go on. Raises if the caller has gone meanwhile."""
+    undecided = threading.Lock()  # a hundred threads may poll, and a bare lock costs the least
+    undecided.acquire()
+    decision.add_done_callback(lambda _: undecided.release())
     jobs = current_jobs()
     holds_up_exit = bool(jobs) or not threading.current_thread().daemon
     with watching_cancels() as raise_if_cancelled, nullcontext() if jobs else _as_waiting_thread():
         with off_the_loop(pauses_tasks=False), ExitStack() as lent:
             for job in jobs:
                 lent.enter_context(job.lending_thread())
-            while not futures.wait([decision], POLL_INTERVAL).done:
+            while not undecided.acquire(timeout=POLL_INTERVAL):
                 raise_if_cancelled()
                 for job in jobs:
                     job.raise_if_abandoned()
