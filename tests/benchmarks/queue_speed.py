@@ -208,8 +208,9 @@ def texts_of(tickets):
 def calls_in_queue(url):
     def work(tickets):
         desk.add(tickets)
-        answers = desk.wait(PATIENCE)["answer"]
-        assert sorted(answers[key] for key in tickets) == texts_of(tickets)
+        desk.wait(PATIENCE)
+        cases = desk.cases
+        assert sorted(cases[key].results["answer"] for key in tickets) == texts_of(tickets)
 
     Path("model.py").write_text(CLIENT.format(url=url))
     with hx.Lab() as lab:
