@@ -92,6 +92,7 @@ from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .queue import Queue
 from .queues.cell import CellStatus, describe_version, propose_edits
+from .queues.checks import set_tests, ship_tests
 from .queues.options import check_is_queue, checked_terms, warn_of_real_followers, with_source
 from .queues.refusals import warn_of_holds
 from .run import Run
@@ -419,6 +420,7 @@ class Lab:
         every: float | None = None,
         concurrency: int | None = None,
         inputs: Mapping[str, Any] | None = None,
+        tests: Sequence[Callable[..., Any]] | None = None,
         budget: Budget | Amount | None = None,
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
@@ -436,6 +438,8 @@ class Lab:
             every: The seconds between two polls of a source node.
             concurrency: How many cases run at once, on all workers. Defaults to the smallest that a stage sets.
             inputs: Values for parameters that no node fills. A dict for the source is added as cases.
+            tests: Functions that say whether a case is right. Their parameters name stages, the source or `actions`.
+                They run on all done cases, also on earlier ones, and in the tests of proposals.
             budget: As in `start`. An existing queue keeps its own, and warns if this differs.
             policy: Whose votes decide a change. An existing queue keeps its own too.
             tool_policy: Whose votes decide the calls of tools that need approval.
@@ -452,6 +456,7 @@ class Lab:
         old = None if state.queue is None else state.queue.terms
         terms = checked_terms(graph, old, source=source, every=every, concurrency=concurrency)
         given = {composed(key): value for key, value in (inputs or {}).items()}
+        shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)
         cases = keyed_cases(given.pop(terms.source, {}))
         all_inputs = with_source(graph, state.inputs if inputs is None else given, terms.source)
         check_start(graph, all_inputs, "ready", {EXECUTOR, *self.agents, *state.seats}, is_planned=inputs is None)
@@ -461,6 +466,8 @@ class Lab:
         is_new = dag is not None and old is None and self._start_queue(name, dag, terms, given, options)
         if not is_new:
             self._open_queue(name, terms, options)
+        if shipped_tests is not None:
+            set_tests(connection, name, shipped_tests)
         queue = Queue(connection, name)
         queue.cell_status = CellStatus(describe_version(queue.state))
         if not is_new and not state.resting and (dag is not None or inputs is not None):

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 from ..agents import Agent, name_of
 from ..core.base.errors import RunFailed, SchemaError
@@ -19,6 +19,7 @@ from ..core.machine import messages as ms
 from ..core.machine.queues.table import graph_of, is_stage, queue_of
 from ..core.machine.queues.troubles import describe_failed_poll, describe_outage, troubles
 from ..core.machine.state import RunState
+from ..core.runs.ratings import Rating
 from ..core.runs.run import RunStatus
 from ..runtime.publish.cases import CaseList
 from ..worker.cases.keys import keyed_cases
@@ -28,6 +29,7 @@ from .proposal import ProposalHandle
 from .question import QuestionHandle
 from .queues.adding import add_cases
 from .queues.cell import CellStatus
+from .queues.rating import rate
 from .queues.sending import send
 from .queues.waits import KnownCases, failed_shared_nodes
 from .results import results_of, warn_user
@@ -88,6 +90,40 @@ class Queue(Run):
         if new and not done and in_cell() and status and status.proposal in self.state.open:
             print(f"New cases run v{self.state.version} until {status.proposal} is approved.")
         return new
+
+    def rate(
+        self,
+        key: object,
+        rating: Literal["good", "bad"] | None,
+        note: str = "",
+        expect: Mapping[str, Any] | None = None,
+        *,
+        by: Agent | str | None = None,
+    ) -> None:
+        """Say whether a case went well. This replaces its earlier rating, and proposals are tested against it.
+
+        Args:
+            key: The key of the case.
+            rating: "good" expects the same actions again, prose aside. None removes the rating.
+            note: Why, for people and agents to read.
+            expect: What a "bad" case should have done. A tool's name takes None for no call, some arguments of a
+                call, or a list with those of all its calls. A stage's name takes its result, or some fields of that.
+            by: A person. Defaults to the lab's owner.
+
+        Raises:
+            SchemaError: If the case is unknown, or a tool, a stage or a field in `expect`.
+            Refused: If `by` is no person, or the case has not run.
+
+        Example:
+            >>> desk.rate("T2", "bad", note="used for months", expect={"refund": None})
+        """
+        who = name_of(by or self._connection.owner)
+        rate(self._connection, self.view, key, rating, note=note, expect=expect, by=who)
+
+    @property
+    def ratings(self) -> dict[str, Rating]:
+        """The ratings by key, the oldest first. Each has its `value`, `note`, `expect`, `by` and `at`."""
+        return dict(sorted(queue_of(self.state).ratings.items(), key=lambda pair: pair[1].at))
 
     def poll(self) -> None:
         """Read the source node again. This returns at once; `wait` covers the poll and its cases.
@@ -183,7 +219,7 @@ class Queue(Run):
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait for a poll under way, and until the cases known by then have ended. `await desk` does the same.
 
-        Failed cases give a warning, and no error.
+        It also waits for their tests. Failed cases give a warning, and no error.
 
         Args:
             timeout: The maximum number of seconds to wait.

@@ -82,6 +82,12 @@ def facts_of(code: Any, setup: Any, is_copied: Callable[[ObjectPart], bool], reb
     return facts
 
 
+def marked_tools(code: Any) -> dict[str, Any]:
+    """Return the tools that some code reaches, by name."""
+    values = (part.value for parts in walk_globals(code, _is_entered, MAX_PARTS) for part in parts)
+    return {str(cells_of(value).get("name")): value for value in values if tool_options(value) is not None}
+
+
 def _with_source(fact: Fact) -> Fact:
     if fact.kind != "model":
         return fact

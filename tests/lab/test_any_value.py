@@ -28,6 +28,7 @@ from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
@@ -351,6 +352,10 @@ def messages(lab, run, proposal):
         ms.SetToolPolicy(now, "dana", hx.HumanApproval()),
         ms.SetQueueTerms(now, "dana", QueueTerms("tickets")),
         ms.AddCases(now, "dana", (NewCase("T1", NOTHING, "digest"),)),
+        ms.RateCase(now, "dana", "T1", Rating("bad", "too late", '{"refund": null}')),
+        ms.SetChecks(now, "dana", (CheckFunction("polite", "code", "digest"),)),
+        ms.RecordChecks(now, CheckFunction("polite", "code", "digest"), ((0, CaseCheck(True)),)),
+        ms.ReportJudgeCalls(now, CallReport()),
         ms.RetryCases(now, "dana", ("T1",)),
         ms.CancelCases(now, "dana", ("T1",)),
         ms.Poll(now, "dana"),

@@ -29,7 +29,7 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
-from .queues import commands, polls, walkers
+from .queues import commands, polls, ratings, walkers
 from .queues import reports as case_reports
 from .queues.table import is_stage
 from .reuse import reuse
@@ -311,6 +311,10 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.SetQueueTerms: commands.set_terms,
     ms.AddCases: commands.add,
     ms.RetryCases: commands.retry,
+    ms.RateCase: ratings.rate,
+    ms.SetChecks: ratings.set_checks,
+    ms.RecordChecks: ratings.record_checks,
+    ms.ReportJudgeCalls: ratings.decide_judge_calls,
     ms.CancelCases: commands.cancel,
     ms.ArchiveCases: commands.archive,
     ms.Poll: polls.request,

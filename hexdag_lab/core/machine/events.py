@@ -50,11 +50,14 @@ from .model_calls.events import SpendingExpected as SpendingExpected
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
 from .queues.events import CaseEnded as CaseEnded
+from .queues.events import CaseRated as CaseRated
 from .queues.events import CaseRetried as CaseRetried
 from .queues.events import CasesAdded as CasesAdded
 from .queues.events import CasesArchived as CasesArchived
+from .queues.events import CasesChecked as CasesChecked
 from .queues.events import CasesLeased as CasesLeased
 from .queues.events import CasesMoved as CasesMoved
+from .queues.events import ChecksSet as ChecksSet
 from .queues.events import LoadDue as LoadDue
 from .queues.events import PollRequested as PollRequested
 from .queues.events import PollStarted as PollStarted
@@ -984,7 +987,7 @@ AnyEvent = (
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
-    | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced
+    | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
 )  # fmt: skip
@@ -992,7 +995,7 @@ AnyEvent = (
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
-    ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed,
+    ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,

@@ -28,6 +28,7 @@ from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
 from ..runs.pacing import PaceReply
 from ..runs.planners import Planners
 from ..runs.question import Ask
+from ..runs.ratings import CaseCheck, CheckFunction, Rating
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
@@ -121,6 +122,38 @@ class CancelCases(_Order):
     """End open or failed cases. The answer lists their keys."""
 
     keys: tuple[str, ...]
+
+
+@record
+class RateCase(_Order):
+    """A person's opinion of a case. None removes the one that it has."""
+
+    key: str
+    rating: Rating | None
+    via: str = ""
+    proof: Proof | None = None
+
+
+@record
+class SetChecks(_Order):
+    """Give a queue other test functions."""
+
+    tests: tuple[CheckFunction, ...]
+
+
+@record
+class RecordChecks(_Sent):
+    """The leader has called a test on the cases with these numbers."""
+
+    test: CheckFunction
+    checks: tuple[tuple[int, CaseCheck], ...]
+
+
+@record
+class ReportJudgeCalls(_Sent):
+    """The model calls of a test in the leader's process. The answer has their `Grants`."""
+
+    report: CallReport
 
 
 @record
@@ -839,7 +872,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
-    | SlotKept | TellAgent | Replied
+    | SlotKept | TellAgent | Replied | RateCase | SetChecks | RecordChecks | ReportJudgeCalls
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
@@ -853,7 +886,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent,
+    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, ExpectSpending, TellAgent, RateCase, SetChecks,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

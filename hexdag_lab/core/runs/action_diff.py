@@ -126,6 +126,10 @@ def is_same_but_for_prose(old: Any, new: Any) -> bool:
     return bool(old == new) and isinstance(old, bool) == isinstance(new, bool)
 
 
+def is_prose(value: Any) -> bool:
+    return isinstance(value, str) and _facts_in(value) is not None
+
+
 @lru_cache(maxsize=256)  # pairing looks at each text many times
 def _facts_in(text: str) -> frozenset[str] | None:
     """Return the numbers and the addresses of prose; None for any other text."""

@@ -30,6 +30,7 @@ BALLOT = "hexdag-lab ballot 1"
 PROPOSAL = "hexdag-lab proposal 1"
 ANSWER = "hexdag-lab answer 1"
 MESSAGE = "hexdag-lab message 1"
+RATING = "hexdag-lab rating 1"
 TRIAL = "hexdag-lab trial 1"
 EXPERIMENT = "hexdag-lab experiment 1"
 

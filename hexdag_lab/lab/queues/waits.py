@@ -20,6 +20,7 @@ class KnownCases:
         self._start = state
         self._total: int | None = None
         self._witness = ""
+        self._done: int | None = None
         self.has_polled(state)
 
     def has_polled(self, state: RunState) -> bool:
@@ -35,7 +36,13 @@ class KnownCases:
             return False
         if self._is_any(state, "waiting", "asking") and not failed_shared_nodes(state):
             return False
-        return not _are_agents_busy(state)
+        return self._are_tested(state) and not _are_agents_busy(state)
+
+    def _are_tested(self, state: RunState) -> bool:
+        queue = queue_of(state)
+        if self._done is None:  # later cases must not keep the wait from ending
+            self._done = queue.count("done")
+        return all(column.tested >= self._done for column in queue.tests)
 
     def stand_still(self, state: RunState) -> bool:
         """Whether all that is left of them waits for a person."""
@@ -54,7 +61,7 @@ class KnownCases:
 
     def people_needed(self, state: RunState) -> str:
         """Name the people without whom the wait cannot end; empty while anything else can go on."""
-        if self.have_ended(state) or not self.stand_still(state):
+        if self.have_ended(state) or self._done is not None or not self.stand_still(state):
             return ""
         if state.status is RunStatus.PAUSED:
             return f"{state.owner}, since the queue is paused"

@@ -403,9 +403,8 @@ class _Audit:
                 self._ballot(ev.BallotCast(event.seq, event.at, event.proposal, event.ballot), "advises: ")
             case ev.QuestionAnswered():
                 self._answer(event)
-            case ev.TurnBegan(occasion="message"):
-                told = ms.TellAgent(event.at, event.by, event.agent, event.text, event.via, event.proof)
-                self._signature(event.seq, told, event.at)
+            case ev.TurnBegan(occasion="message") | ev.CaseRated():
+                self._feedback(event)
             case ev.TrialStarted():
                 m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof, event.plan)
                 proof = self._signature(event.seq, m, event.at)
@@ -558,6 +557,16 @@ class _Audit:
         said = "default" if event.value is None else event.value
         self.votes.append(_vote(question.id, event.by, said, event.at, event.via, proof, event.proof))
 
+    def _feedback(self, event: ev.TurnBegan | ev.CaseRated) -> None:
+        if isinstance(event, ev.TurnBegan):
+            told = ms.TellAgent(event.at, event.by, event.agent, event.text, event.via, event.proof)
+            self._signature(event.seq, told, event.at)
+            return
+        m = ms.RateCase(event.at, event.by, event.key, event.rating, event.via, event.proof)
+        proof = self._signature(event.seq, m, event.at)
+        said = "removed the rating" if event.rating is None else f"rated {event.rating.value}"
+        self.votes.append(_vote(f"case {event.key}", event.by, said, event.at, event.via, proof, event.proof))
+
     def _default(self, event: ev.BallotCast) -> str:
         """The proof of a ballot that a deadline has cast: the deadline has passed, and the voter had chosen this
         default."""
@@ -574,6 +583,7 @@ class _Audit:
         """The proof that a message is from its agent, in words."""
         kinds: dict[type, str] = {ms.CastBallot: "the ballot", ms.AnswerQuestion: "the answer", ms.TryOut: "the trial"}
         kinds[ms.SubmitExperiment] = "the experiment"
+        kinds[ms.RateCase] = "the rating"
         kinds[ms.TellAgent] = "the message"
         what = f"{kinds.get(type(m), 'the proposal')} of {m.by}"
         if m.by not in self.state.seats:

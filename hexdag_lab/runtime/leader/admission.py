@@ -56,9 +56,7 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
             return replace(message, report=_sealed_report(message.report, shipping))
         case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
             return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
-        case (
-            ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut() | ms.SubmitExperiment() | ms.TellAgent()
-        ):
+        case _ if isinstance(message, Signable):
             return _signed(message, state, item, keys)
     return message
 

@@ -46,6 +46,7 @@ from ..thread import cancelled, started, submitted
 from .admission import ProposedCode, admit
 from .archiving import keep_archived
 from .batch import Batch
+from .case_checks import keep_checked
 from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
 from .housekeeping import Housekeeping
@@ -145,6 +146,7 @@ class Controller:
         compaction = Compaction(self._store, self._shipping.blobs, self._shipping.key)
         self._task(keep_compact(compaction, lambda: self._runs.live))
         self._task(keep_archived(self._shipping.blobs, lambda: self._runs.live, self.command))
+        self._task(keep_checked(self._shipping, lambda: self._runs.live, self.command))
         if not wait_for_pool:
             self._task(self._open_pool())
         return True

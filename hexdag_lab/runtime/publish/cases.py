@@ -18,10 +18,12 @@ from ...core.machine.queues.archive import with_only
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.runs.cases import CaseRecord as CaseRow
 from ...core.runs.cases import CaseState
+from ...core.runs.ratings import FAILED, CaseCheck, Rating
 from ...core.runs.value import DATA_CODECS, Kept
 from ...worker.cases.keys import case_key
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of
+from .offered_rating import offer_rating
 from .past_cases import whole_case, whole_row
 from .step_list import RecordedStep
 
@@ -29,6 +31,7 @@ if TYPE_CHECKING:
     from .run_view import RunView
 
 STATES: tuple[CaseState, ...] = get_args(CaseState)
+REVIEW_FILTERS = ("good", "bad", "unrated", "fails_test")
 MAX_SHOWN = 200_000  #: bytes of a value that screens read
 _WORD = re.compile(rb"[a-z0-9]+")
 
@@ -109,6 +112,46 @@ class Case:
     def actions(self) -> list[RecordedStep]:
         """Its actions that have really run, in all passes."""
         return self.view._steps.actions(self.row.steps)
+
+    @property
+    def rating(self) -> Rating | None:
+        """What a person has said about it with `Queue.rate`."""
+        return queue_of(self._view.state).ratings.get(self.key)
+
+    @property
+    def offered_rating(self) -> Rating | None:
+        """If it is not rated, the bad rating that follows from its corrected and rejected calls."""
+        if self.rating is not None:
+            return None
+        view = self.view
+        entries = (view.state.steps.entries[id_] for id_ in self.row.steps)
+        actions = (entry for entry in entries if entry.intent.kind == "action" and not entry.is_replay)
+        return offer_rating(view.state, list(map(view._steps._tool, actions)))
+
+    @property
+    def tests(self) -> dict[str, bool | None]:
+        """Whether it passes each test that has run on it; None if it is not checked."""
+        return {name: check.passed for name, check in self.checks.items()}
+
+    @property
+    def checks(self) -> dict[str, CaseCheck]:
+        """Its `tests` in full: each has `passed`, `is_judge`, and `why` it is not checked."""
+        columns = queue_of(self._view.state).tests
+        return {column.test.name: check for column in columns if (check := column.check_of(self._row.number))}
+
+    def review_cells(self) -> dict[str, str]:
+        """Its rating and its tests as text, by column, without secrets.
+
+        :meta private:"""
+        cells = {}
+        if (rating := self.rating) is not None:
+            cells = {"rating": rating.value, "rated_by": rating.by}
+            if not any(map(self._is_private, self.stages)):  # they may quote it
+                cells |= {"note": shown_text(rating.note), "expect": shown_text(rating.expect or "")}
+        labels = CaseList(self._view).test_labels
+        for name, check in self.checks.items():
+            cells[f"test {labels[name]}"] = f"{check}: {check.why}" if check.why else str(check)
+        return cells
 
     @property
     def value_text(self) -> str:
@@ -224,18 +267,38 @@ class CaseList(Mapping[str, Case]):
         """The number of cases in each state that has any."""
         return case_counts(self._view.state)
 
+    @property
+    def test_labels(self) -> dict[str, str]:
+        """The head of each test's column, by its name.
+
+        :meta private:"""
+        return {each.test.name: each.test.name + (" (judge)" if each.is_judge else "") for each in self._queue.tests}
+
+    @property
+    def review_counts(self) -> dict[str, int]:
+        """How many cases are "good" or "bad", are done but "unrated", and how many "fails_test" finds."""
+        rated = [self[key] for key in self._queue.ratings]
+        good = sum(rating.value == "good" for rating in self._queue.ratings.values())
+        unrated = self._queue.count("done") - sum(case.state == "done" for case in rated)
+        return {"good": good, "bad": len(rated) - good, "unrated": unrated, "fails_test": len(self._failing())}
+
+    def _failing(self) -> set[int]:
+        return {number for column in self._queue.tests for number in column.numbers_with(FAILED)}
+
     def page(self, *, only: str = "", search: str = "", start: int = 0, size: int = 50) -> CasePage:
         """Return some `cases`, the newest first, and the `total` of those that match.
 
         Args:
-            only: A state, or "flagged".
+            only: A state, "flagged", "good", "bad", "unrated" or "fails_test".
             search: A text in the key, the value, a result or the error, in upper or lower case.
             start: How many of them to skip.
             size: The most that are returned.
         """
         totals = {"": len(self), "flagged": self._queue.changed} | dict.fromkeys(STATES, 0) | self.counts
+        if only in REVIEW_FILTERS:
+            totals |= self.review_counts
         if only not in totals:
-            raise ValueError(f"only must be one of {', '.join(STATES)} and flagged, not {only!r}")
+            raise ValueError(f"only must be one of {', '.join(STATES + REVIEW_FILTERS)} and flagged, not {only!r}")
         # The count ends the scan at the last match.
         keys: Iterable[str] = islice(self._newest_keys(only), totals[only])
         total = totals[only]
@@ -250,6 +313,12 @@ class CaseList(Mapping[str, Case]):
             rows = [row for row in queue.cases.values() if row.state == only]
             return [row.key for row in sorted(rows, key=lambda row: -row.number)]
         keys = map(queue.key_at, reversed(range(queue.total)))
+        if only == "fails_test":
+            return map(queue.key_at, sorted(self._failing(), reverse=True))
+        if only in ("good", "bad"):
+            return filter({key for key, rating in queue.ratings.items() if rating.value == only}.__contains__, keys)
+        if only == "unrated":
+            return (key for key in keys if key not in queue.ratings and self[key].state == "done")
         if only == "flagged":
             return (key for key in keys if self[key].is_flagged)
         return (key for key in keys if not only or self[key].state == only)
@@ -264,7 +333,8 @@ class CaseList(Mapping[str, Case]):
     def to_pandas(self) -> Any:
         """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.
 
-        The fields of values and results also get columns of their own, such as "triage.category".
+        The fields of values and results also get columns of their own, such as "triage.category". So does each test,
+        and once a case is rated, there are rating, note, expect and rated_by.
         """
         cases = list(self.values())
         columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
@@ -272,11 +342,16 @@ class CaseList(Mapping[str, Case]):
         columns["flagged"] = [case.is_flagged for case in cases]
         columns["value"] = [case.value for case in cases]
         columns |= field_columns("value", columns["value"])
+        if self._queue.ratings:
+            for name, field in {"rating": "value", "note": "note", "expect": "expect", "rated_by": "by"}.items():
+                columns[name] = [getattr(case.rating, field, None) for case in cases]
         stages = chain(graph_of(self._view.state).stages, *(case.stages for case in cases))
         for stage in dict.fromkeys(stages):
             name = f"{stage} (stage)" if stage in columns else stage
             columns[name] = [case.results.get(stage) for case in cases]
             columns |= field_columns(name, columns[name])
+        for name, label in self.test_labels.items():
+            columns[f"{name} (test)" if label in columns else label] = [case.tests.get(name) for case in cases]
         return frame_of(list(self), columns).rename_axis("key")
 
     def __str__(self) -> str:

@@ -18,6 +18,9 @@ CaseEvent = (
     | ev.StageEnded
     | ev.CaseEnded
     | ev.CaseRetried
+    | ev.CaseRated
+    | ev.ChecksSet
+    | ev.CasesChecked
     | ev.PollStarted
     | ev.PollRequested
     | ev.ProbeDue
@@ -40,6 +43,8 @@ def about_cases(event: CaseEvent) -> str:
             return _about_end(event)
         case ev.CaseRetried():
             return f"{event.by} retries case {event.key}"
+        case ev.CaseRated() | ev.ChecksSet():
+            return _about_review(event)
         case ev.PollStarted():
             return f"the queue polls {event.node}"
         case ev.PollRequested():
@@ -57,6 +62,14 @@ def _about_arrivals(event: ev.CasesAdded) -> str:
     if event.changed:
         parts.append(f"{first_few(event.changed, MAX_KEYS)} came again with another value, which is not handled")
     return "; ".join(parts)
+
+
+def _about_review(event: ev.CaseRated | ev.ChecksSet) -> str:
+    if isinstance(event, ev.ChecksSet):
+        return f"{event.by} set the tests of the queue: {', '.join(test.name for test in event.tests) or 'none'}"
+    if event.rating is None:
+        return f"{event.by} removed the rating of case {event.key}"
+    return f"{event.by} rated case {event.key} {event.rating.value}"
 
 
 def _about_walker(event: ev.WalkerChanged) -> str:

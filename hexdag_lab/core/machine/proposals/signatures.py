@@ -15,7 +15,7 @@ A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields
 - `expires`: Unix time. The lab's own signatures last an hour.
 
 The other types are "hexdag-lab proposal 1" (with `base`, `apply_from` and `priority`), "hexdag-lab answer 1" (with
-`question` and `value`) and "hexdag-lab trial 1".
+`question` and `value`), "hexdag-lab rating 1" (with `case` and a hash of the `rating`) and "hexdag-lab trial 1".
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ from ...base.wording import shortened
 from ...dag.changeset import Changeset
 from ...proposals.proposal import Proposal, effect_digest
 from ...votes.agent import Seat
-from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, TRIAL, Claims, Proof
+from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, RATING, TRIAL, Claims, Proof
 from .. import messages as ms
 from ..state import RunState
 
-Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.TellAgent
+Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.TellAgent | ms.RateCase
 
 _ELSEWHERE = "sign it for this run and this proposal"
 _EDITED = "sign what you mean, and send just that"
@@ -85,6 +85,9 @@ def claims(state: RunState, m: Signable) -> Claims:
         question = state.questions[m.question]
         digest = hash_of((question.id, question.number, signable(question.ask))).hex()
         return {"type": ANSWER, **who, "question": m.question, "digest": digest, "value": m.value, "via": m.via}
+    if isinstance(m, ms.RateCase):
+        rating = () if m.rating is None else (m.rating.value, m.rating.note, m.rating.expect_json, m.rating.stages)
+        return {"type": RATING, **who, "case": m.key, "rating": hash_of(rating).hex(), "via": m.via}
     if isinstance(m, ms.TellAgent):
         return {"type": MESSAGE, **who, "to": m.agent, "text": m.text, "via": m.via}
     if isinstance(m, ms.TryOut):

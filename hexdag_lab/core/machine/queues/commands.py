@@ -19,6 +19,10 @@ from .table import queue_of, waiting_steps
 
 
 def refusal_for(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
+    return why_unreachable(state, keys) or may_steer(state, by)
+
+
+def why_unreachable(state: RunState, keys: Iterable[str] = ()) -> Refused | None:
     if state.queue is None:
         return Refused(f"{state.run} is a run, not a queue", rule="queue", fix="make one with lab.queue(name, dag)")
     if state.resting:
@@ -26,7 +30,7 @@ def refusal_for(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused |
     for key in keys:
         if state.queue.case(key) is None:
             return Refused(f"queue {state.run} has no case {key!r}", rule="unknown-case", fix="see its .cases")
-    return may_steer(state, by)
+    return None
 
 
 def set_terms(step: Step, m: ms.SetQueueTerms) -> None:

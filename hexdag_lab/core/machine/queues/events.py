@@ -6,8 +6,10 @@ from typing import Literal
 
 from ...base.codec import record
 from ...runs.cases import CaseState, NewCase, QueueTerms, StageResult
+from ...runs.ratings import CaseCheck, CheckFunction, Rating
 from ...runs.run import Failure
 from ...runs.value import Kept
+from ...votes.signed import Proof
 from ..event import Event
 
 WalkerChange = Literal["submitted", "started", "loaded", "closing", "ended", "no_room", "lost", "unfit"]
@@ -123,6 +125,33 @@ class CasesArchived(Event):
 
     keys: tuple[str, ...]
     page: Kept
+
+
+@record
+class CaseRated(Event):
+    """A person has rated a case, or with None has removed its rating."""
+
+    key: str
+    by: str
+    rating: Rating | None
+    via: str = ""
+    proof: Proof | None = None
+
+
+@record
+class ChecksSet(Event):
+    """A queue has other test functions. Those that were not edited keep their results."""
+
+    tests: tuple[CheckFunction, ...]
+    by: str
+
+
+@record
+class CasesChecked(Event):
+    """A test has results for the cases with these numbers."""
+
+    test: str
+    checks: tuple[tuple[int, CaseCheck], ...]
 
 
 @record

@@ -7,11 +7,13 @@ from typing import Any
 
 from ...base.frozen import FrozenDict
 from ...runs.cases import CaseRecord
+from ...runs.ratings import CheckColumn
 from ...runs.run import backoff
 from ...runs.steps import StepPlace
 from .. import events as ev
 from ..budget.case_costs import charge_stage
 from ..model_calls.evolve_calls import receipt_of, reservation_of
+from ..proposals.evolve_proposals import signature_used
 from ..state import RunState
 from . import outages
 from .archive import cases_archived
@@ -93,6 +95,25 @@ def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
     return _with_cases(state, [case._replace(results=results, replays=e.replays, retries=case.retries + 1)])
 
 
+def _case_rated(state: RunState, e: ev.CaseRated) -> RunState:
+    queue = queue_of(state)
+    queue = queue._replace(ratings=queue.ratings.update({e.key: e.rating}))
+    return signature_used(state._replace(queue=queue), e.by, e.proof)
+
+
+def _checks_set(state: RunState, e: ev.ChecksSet) -> RunState:
+    queue = queue_of(state)
+    known = {(column.test.name, column.test.digest): column for column in queue.tests}
+    columns = (known.get((test.name, test.digest), CheckColumn(test))._replace(test=test) for test in e.tests)
+    return state._replace(queue=queue._replace(tests=tuple(columns)))
+
+
+def _cases_checked(state: RunState, e: ev.CasesChecked) -> RunState:
+    queue = queue_of(state)
+    columns = (each.with_checks(dict(e.checks)) if each.test.name == e.test else each for each in queue.tests)
+    return state._replace(queue=queue._replace(tests=tuple(columns)))
+
+
 def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
     queue = queue_of(state)
     walker = queue.walkers.get(str(e.fence)) or Walker(e.fence, e.version, e.at)
@@ -145,6 +166,9 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StageEnded: _stage_ended,
     ev.CaseEnded: _case_ended,
     ev.CaseRetried: _case_retried,
+    ev.CaseRated: _case_rated,
+    ev.ChecksSet: _checks_set,
+    ev.CasesChecked: _cases_checked,
     ev.CasesArchived: cases_archived,
     ev.WalkerChanged: _walker_changed,
     ev.LoadDue: _load_due,

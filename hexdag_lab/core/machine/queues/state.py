@@ -13,6 +13,7 @@ from ...base.persistent.overlay import Overlay
 from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
 from ...runs.cases import CaseRecord, CaseState, QueueTerms
+from ...runs.ratings import CheckColumn, Rating
 from ...runs.run import Failure
 
 KEYS_PER_PAGE = 1024  #: a new case copies only the last page
@@ -115,6 +116,8 @@ class QueueState(NamedTuple):
     walkers: FrozenDict[Walker] = FrozenDict()
     unloadable: FrozenDict[LoadFailure] = FrozenDict()
     full_at: float | None = None
+    ratings: Overlay[Rating] = Overlay({})
+    tests: tuple[CheckColumn, ...] = ()
 
     @property
     def total(self) -> int:

@@ -1,0 +1,146 @@
+"""Checks and sends a rating. A misspelled name in `expect` would let every proposal pass, or none."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import time
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import brief
+from ...core.dag.node import NodeSpec
+from ...core.machine import messages as ms
+from ...core.machine.queues.table import graph_of
+from ...core.runs.ratings import Rating
+from ...pickling.comparison import marked_tools
+from ...runtime.publish.cases import Case
+from ...runtime.publish.run_view import RunView
+from ...worker.queues.finished import tools_in
+from ...worker.steps.arguments import Undescribable, describe
+from ..connection.connection import Connection
+from .sending import send
+
+EXAMPLE = 'as in expect={"refund": None} or expect={"refund": {"amount": 450}}'
+
+
+def rate(
+    connection: Connection,
+    view: RunView,
+    key: object,
+    value: Any,
+    *,
+    note: str = "",
+    expect: Mapping[str, Any] | None = None,
+    by: str,
+    via: str = "",
+) -> None:
+    """See `Queue.rate`."""
+    case = view.cases.find(key)
+    if value not in ("good", "bad", None):
+        raise SchemaError(f'a rating is "good" or "bad", or None to remove it, not {brief(value)}')
+    if type(note) is not str:
+        raise SchemaError(f"note must be a text, not {brief(note)}")
+    wanted = _plain_expect(expect)
+    if value is None and (note or wanted):
+        raise SchemaError('None removes a rating; to keep a note or expect, rate the case "good" or "bad"')
+    stages = tuple(name for name, part in wanted.items() if _kind_of(connection, case, name, part) == "stage")
+    rating = value and Rating(value, note, json.dumps(wanted, ensure_ascii=False) if wanted else "", stages)
+    send(connection, view.id, [ms.RateCase(time.time(), by, case.key, rating, via)])
+
+
+def _plain_expect(expect: object) -> dict[str, Any]:
+    if not isinstance(expect, Mapping | None):
+        raise SchemaError(f"expect must be a dict, {EXAMPLE}, not {brief(expect)}")
+    try:
+        return dict(describe(expect or {}))
+    except Undescribable as error:
+        raise SchemaError(f"expect takes plain values, not a {error}; write a rule as one of tests=[…]") from None
+
+
+def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
+    """Check one entry of `expect`. A name that a tool and a stage share is the tool's, if the entry fits that."""
+    specs = list(_stages_of(case))
+    stages = {spec.name for spec in specs}
+    tools = tools_in(connection.shipping.code(spec.blob) for spec in specs if spec.blob)
+    tools = tools.union(*(case.view.state.steps.of_node(stage).marked for stage in stages))
+    if name in tools:
+        try:
+            _check_calls(connection, case, name, wanted)
+        except SchemaError:
+            if name not in stages:
+                raise
+        else:
+            return "tool"
+    if name not in stages:
+        known = f"Its tools with @hx.tool are: {_listed(tools)}. Its stages are: {_listed(stages)}"
+        raise SchemaError(f"expect names {name!r}, which is no tool and no stage of queue {case.view.id}. {known}")
+    _check_fields(f"the result of {name}", wanted, _results_of(case, name))
+    return "stage"
+
+
+def _stages_of(case: Case) -> Iterator[NodeSpec]:
+    """Those of its version and of the newest, and the nodes of open proposals, which may bring the missing tool."""
+    state = case.view.state
+    for number in {case.version or state.version, state.version}:
+        yield from (state.versions[number - 1].dag.nodes[stage] for stage in graph_of(state, number).stages)
+    for proposal in state.open_proposals():
+        yield from (change.new for change in proposal.changeset.nodes.values() if change.new is not None)
+
+
+def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> None:
+    if wanted is None:
+        return
+    calls = wanted if isinstance(wanted, list) else [wanted]
+    if not all(isinstance(call, dict) for call in calls):
+        raise SchemaError(f"expect gives the tool {tool} {brief(wanted)}; give it None or arguments, {EXAMPLE}")
+    steps = (step for step in case.view.state.steps.entries.values() if step.intent.name == tool)
+    known = {name for step in steps for name in json.loads(step.arguments or "{}")}
+    unknown = {name for call in calls for name in call} - known
+    parameters = _parameters_of(connection, case, tool) if unknown else []
+    known.update(parameter.name for parameter in parameters)
+    takes_any = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters)
+    if known and unknown - known and not takes_any:
+        raise SchemaError(f"expect: {tool} has no argument {min(unknown - known)!r}. It has: {_listed(known)}")
+
+
+def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspect.Parameter]:
+    """Only approved code is loaded."""
+    state = case.view.state
+    for stage in graph_of(state).stages:
+        with suppress(Exception):  # it lacks that tool, or this process lacks one of its libraries
+            function = marked_tools(connection.shipping.node_code(state.dag.nodes[stage]).fn)[tool]
+            return list(inspect.signature(function).parameters.values())
+    return []
+
+
+def _results_of(case: Case, stage: str) -> list[Any]:
+    """The newest cases count too, because the fault of this one may be that it lacks a field."""
+    results = []
+    for example in (case, *case._view.cases.page(only="done").cases):
+        with suppress(Exception):  # it has none, or this process lacks its class
+            results.append(describe(example._read(example.row.results[stage].value), is_strict=False))
+    return results
+
+
+def _check_fields(what: str, wanted: Any, examples: list[Any]) -> None:
+    if isinstance(wanted, list):
+        parts = [part for example in examples if isinstance(example, list) for part in example]
+        for inner in wanted:
+            _check_fields(what, inner, parts)
+    if not isinstance(wanted, dict) or not any(examples):
+        return
+    records = [example for example in examples if isinstance(example, dict)]
+    if not records:
+        raise SchemaError(f"expect: {what} has no fields, so no {_listed(wanted)}; give the whole value instead")
+    known = {name for record in records for name in record}
+    for name, inner in wanted.items():
+        if name not in known:
+            raise SchemaError(f"expect: {what} has no field {name!r}. It has: {_listed(known)}")
+        _check_fields(f"{name} in {what}", inner, [record.get(name) for record in records])
+
+
+def _listed(names: Collection[str]) -> str:
+    return ", ".join(sorted(names)) or "none"

@@ -1,0 +1,149 @@
+"""The leader calls a queue's tests on its done cases, in threads, as it calls agents. No case waits for that."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections import deque
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from functools import cached_property, partial
+from itertools import chain, islice
+from typing import Any
+
+from ...core.base.errors import HexdagError
+from ...core.base.wording import shortened
+from ...core.machine import messages as ms
+from ...core.machine.queues.table import queue_of
+from ...core.machine.state import RunState
+from ...core.runs.model_calls import CallReport, CallSettings, Grants
+from ...core.runs.ratings import POSTPONED, UNTESTED, CaseCheck, CheckColumn, CheckFunction
+from ...core.runs.value import Kept
+from ...worker.queues.finished import FinishedCase
+from ...worker.queues.grading import MAX_REASON, GradingContext, run_test
+from ...worker.reporter.attempt_calls import LabLink
+from ...worker.steps.waiting import wait_in_place
+from ..artifacts.shipping import Shipping
+from ..publish.past_cases import whole_case
+from ..thread import on_thread
+
+POLL_INTERVAL = 0.1  #: seconds
+MAX_BATCH, BATCH_SECONDS = 100, 1.0  #: of the results in one event
+MAX_POSTPONED = 3  #: cases in a row, after which a test rests, since each hang may cost a thread
+REST_SECONDS = 600.0
+_log = logging.getLogger(__name__)
+
+SendCommand = Callable[[str, ms.Message], Future[Any]]
+LiveStates = Callable[[], Mapping[str, RunState]]
+
+
+async def keep_checked(shipping: Shipping, states: LiveStates, send: SendCommand) -> None:
+    """Give each test a task of its own, so that a slow one delays no other. Runs until it is cancelled."""
+    tasks: dict[tuple[str, CheckFunction], asyncio.Task[None]] = {}
+    try:
+        while True:
+            queues = {run: state.queue for run, state in states().items() if state.queue is not None}
+            wanted = {(run, column.test) for run, queue in queues.items() for column in queue.tests}
+            for run, test in tasks.keys() - wanted:
+                tasks.pop((run, test)).cancel()
+            for run, test in wanted - tasks.keys():
+                tasks[run, test] = asyncio.create_task(_CaseChecker(test, shipping, send).follow(run, states))
+            await asyncio.sleep(POLL_INTERVAL)
+    finally:
+        for task in tasks.values():
+            task.cancel()
+
+
+class _CaseChecker:
+    def __init__(self, test: CheckFunction, shipping: Shipping, send: SendCommand) -> None:
+        self._test, self._shipping, self._send = test, shipping, send
+        self._due = deque[int]()  # the numbers of cases
+        self._postponed: list[CaseCheck] = []  # the latest ones in a row
+        self._retry_at = 0.0
+
+    async def follow(self, run: str, states: LiveStates) -> None:
+        while True:
+            state = states().get(run)
+            columns = () if state is None or state.queue is None else state.queue.tests
+            column = next((column for column in columns if column.test == self._test), None)
+            if state is None or column is None or not self._has_work(state, column):
+                await asyncio.sleep(POLL_INTERVAL)
+                continue
+            checks = await on_thread(partial(self._check_some, state, column), "hexdag-tests")
+            try:
+                await asyncio.wrap_future(self._send(run, ms.RecordChecks(time.time(), self._test, checks)))
+            except HexdagError as error:  # these cases stay untested
+                _log.warning("the results of test %s could not be stored, retrying: %s", self._test.name, error)
+            if not self._due or queue_of(state).count("running"):  # real cases need this process too
+                await asyncio.sleep(POLL_INTERVAL)
+
+    def _has_work(self, state: RunState, column: CheckColumn) -> bool:
+        if time.monotonic() >= self._retry_at and not self._due:
+            self._retry_at = time.monotonic() + REST_SECONDS
+            self._postponed.clear()
+            self._due.extend(column.numbers_with(POSTPONED))
+        return bool(self._due) or column.tested < queue_of(state).count("done")
+
+    def _check_some(self, state: RunState, column: CheckColumn) -> tuple[tuple[int, CaseCheck], ...]:
+        """The newest cases come first, because people look at those."""
+        self._due = self._due or _untested(state, column)
+        context = grading_context(state, self._shipping, self._send)
+        end = time.monotonic() + BATCH_SECONDS
+        checks: list[tuple[int, CaseCheck]] = []
+        while self._due and len(checks) < MAX_BATCH and time.monotonic() < end:
+            number = self._due.pop()
+            if len(self._postponed) >= MAX_POSTPONED:
+                check = CaseCheck(None, f"on other cases, {self._postponed[-1].why}", is_postponed=True)
+            else:
+                check = self._check(state, queue_of(state).key_at(number), context)
+                self._postponed = [*self._postponed, check] if check.is_postponed else []
+            if not (check.is_postponed and column.mark_of(number) == POSTPONED):
+                checks.append((number, check))
+        return tuple(checks)
+
+    def _check(self, state: RunState, key: str, context: GradingContext) -> CaseCheck:
+        try:
+            case = whole_case(state, key, context.read)
+        except HexdagError as error:
+            return CaseCheck(None, shortened(str(error), MAX_REASON))
+        if not case.row.leases:
+            return CaseCheck(None, "it was added as done")
+        try:
+            function = self._function
+        except BaseException as error:  # loading runs the user's code; another leader may have what is missing
+            return CaseCheck(None, shortened(f"the test cannot be loaded: {error}", MAX_REASON), is_postponed=True)
+        return run_test(self._test.name, function, FinishedCase.of(case, queue_of(state).terms.source), context)
+
+    @cached_property
+    def _function(self) -> Callable[..., Any]:
+        return self._shipping.load_function(self._test.code)
+
+
+def _untested(state: RunState, column: CheckColumn) -> deque[int]:
+    """The count ends the scan before the cases that still wait."""
+    queue = queue_of(state)
+    numbers = chain(column.numbers_with(UNTESTED), range(len(column.marks), queue.total))
+    rows = filter(None, map(queue.case, map(queue.key_at, numbers)))
+    return deque(islice((row.number for row in rows if row.state == "done"), queue.count("done") - column.tested))
+
+
+def grading_context(state: RunState, shipping: Shipping, send: SendCommand) -> GradingContext:
+    """Return what tests need to run in the leader's process."""
+
+    def report(calls: CallReport) -> Grants | None:
+        reply = send(state.run, ms.ReportJudgeCalls(time.time(), calls)).result()
+        return reply if isinstance(reply, Grants) else None
+
+    link = LabLink(
+        report,
+        store=lambda texts: Kept("json", len(texts), shipping.blobs.put(texts), where="blob"),
+        fetch=lambda batch: shipping.blobs.get(batch.sha256),
+        complain=partial(_log.info, "%s"),
+        show=lambda call, text: None,
+        warn_of_price=partial(_log.warning, "the price of %s is unknown, so the budget does not limit a judge"),
+        warn_of_uncounted=partial(_log.warning, "a test's calls of %s are not counted"),
+        wait_in_place=wait_in_place,
+    )
+    settings = CallSettings(state.ledger.models, has_budget=state.budget is not None)
+    return GradingContext(shipping.read, link, settings, queue_of(state).terms.allow)

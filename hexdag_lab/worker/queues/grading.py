@@ -1,0 +1,169 @@
+"""`grade`: judges a finished run of a case by its rating and by the queue's tests. A test can never act."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import threading
+from collections.abc import Callable, Mapping
+from copy import deepcopy
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from ...core.base.data_secrets import masked_data
+from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.field_types import encodable
+from ...core.base.frozen import FrozenDict
+from ...core.base.wording import shortened
+from ...core.runs.attempt import Task
+from ...core.runs.case_runs import CaseRun
+from ...core.runs.dry_run import DryRun
+from ...core.runs.model_calls import CallReport, CallSettings, Grants
+from ...core.runs.ratings import ACTIONS, CaseCheck, Rating
+from ...core.runs.steps import StepGrant, StepIntent
+from ...model_calls import tap
+from ..failures import message_of
+from ..process.timeout import raise_in
+from ..reporter.attempt_calls import AttemptCalls, LabLink
+from ..steps.arguments import digest_of
+from ..steps.dry_guards import install_guards
+from ..steps.scope import AttemptSteps, StepScope
+from .expectations import check_rating, why_idle, why_renamed
+from .finished import FinishedCase, ReadValue
+
+TEST_SECONDS, JUDGE_SECONDS = 10.0, 120.0
+MAX_REASON = 200  #: characters
+
+
+class GradingContext(NamedTuple):
+    """What tests need from their process. `link` is told of their model calls, which have no place, and of no step."""
+
+    read: ReadValue
+    link: LabLink
+    settings: CallSettings
+    allow: tuple[str, ...] = ()
+
+
+def grade(
+    run: FinishedCase,
+    recorded: FinishedCase,
+    rating: Rating | None,
+    tests: Mapping[str, Callable[..., Any]],
+    context: GradingContext,
+) -> CaseRun:
+    """Return the outcome of a dry run that has passed all stages, without its price. This blocks.
+
+    `recorded` is the real case. Tests that it could pass by doing nothing, or by a tool's new name, are not checked.
+    """
+    read = context.read
+    rated = None
+    try:
+        if rating is not None and (rating.value == "good" or rating.expect):
+            rated = check_rating(rating, run, recorded, read)
+        results = {stage: digest_of(run.result_data(stage, read)) for stage in run.results}
+        used = {call.name for call in recorded.calls}
+        may_go = used if len(used) == 1 else set()  # a test may forbid the only call
+        doubt = why_renamed(run, recorded) or why_idle(run, recorded, read, may_go)
+    except Exception as error:  # reading a value runs the code of its class
+        return CaseRun("not_checked", f"its results cannot be compared: {_describe(error)}")
+    checks = {name: run_test(name, test, run, context) for name, test in tests.items()}
+    if doubt:
+        checks |= {name: replace(check, passed=None, why=doubt) for name, check in checks.items() if check.passed}
+    reasons = (f"{name}: {check.why}" for name, check in checks.items() if check.why)
+    return CaseRun(
+        outcome="not_checked" if rated is not None and rated.passed is None else "done",
+        why=rated.why if rated is not None and rated.why else next(reasons, ""),
+        meets_rating=None if rated is None else rated.passed,
+        tests=FrozenDict({name: check.passed for name, check in checks.items()}),
+        judges=tuple(name for name, check in checks.items() if check.is_judge),
+        actions=tuple(call.for_diff() for call in run.actions),
+        results=FrozenDict(results),
+    )
+
+
+def run_test(name: str, test: Callable[..., Any], case: FinishedCase, context: GradingContext) -> CaseCheck:
+    """Call a test under the guards of a dry run. This blocks, and never raises."""
+    tap.install()
+    install_guards()
+    thread = _TestThread(name, test, case, context)
+    thread.start()
+    thread.join(TEST_SECONDS)
+    if thread.is_judge:
+        thread.join(JUDGE_SECONDS - TEST_SECONDS)
+    check = thread.check
+    if check is None:
+        raise_in(thread)
+        seconds = JUDGE_SECONDS if thread.is_judge else TEST_SECONDS
+        check = CaseCheck(None, f"the test gave no answer within {seconds:g} s", is_postponed=True)
+    return replace(check, is_judge=thread.is_judge)
+
+
+class _TestThread(threading.Thread):
+    def __init__(self, name: str, test: Callable[..., Any], case: FinishedCase, context: GradingContext) -> None:
+        super().__init__(name="hexdag-test", daemon=True)
+        self._test, self._case, self._grading = test, case, context
+        self._task = Task("", name, 1, 1, 0, 0, "", FrozenDict(), (), dry_run=DryRun(context.allow))
+        self.check: CaseCheck | None = None
+        self.is_judge = False
+
+    def run(self) -> None:
+        link = self._grading.link._replace(report=self._report)
+        is_private = any(result.is_private for result in self._case.results.values())
+        calls = AttemptCalls(self._grading.settings, link, is_private=is_private, notes_routes=False)
+        steps = AttemptSteps(self._task, calls, None, {}, None, link.complain, is_private)
+        scope = StepScope(steps, calls.scope)
+        try:
+            with scope.entered():
+                check = CaseCheck(self._call())
+        except BaseException as error:  # the user's code, which may even exit
+            check = CaseCheck(None, type(error).__name__ if is_private else _describe(error))
+        # A test that has caught a refusal has gone on with a wrong value.
+        if refusal := calls.scope.refusal or scope.error or scope.stand_ins.refusal:
+            check = CaseCheck(None, str(refusal), is_postponed=bool(calls.scope.refusal))
+        why = check.why and masked_data("", check.why, steps.secrets)
+        self.check = replace(check, why=encodable(shortened(why, MAX_REASON)))
+
+    def _call(self) -> bool:
+        answer = self._test(**_arguments(self._test, self._case, self._grading.read))
+        if inspect.iscoroutine(answer):
+            answer = asyncio.run(answer)
+        if answer is None or inspect.isgenerator(answer):
+            raise SchemaError("the test has returned no truth value; let it return True or False")
+        return bool(answer)
+
+    def _report(self, report: CallReport) -> Grants | None:
+        grants: Grants | None = Grants()
+        if report.intents or report.receipts or report.unsent:
+            self.is_judge = True
+            intents = tuple(replace(intent, place=None) for intent in report.intents)
+            grants = self._grading.link.report(CallReport(intents, report.receipts, unsent=report.unsent))
+        return grants and Grants(grants.calls, tuple(map(_decide_step, report.steps.intents)))
+
+
+def _decide_step(intent: StepIntent) -> StepGrant:
+    if intent.kind in ("read_only", "refused"):
+        return StepGrant("run")
+    return StepGrant("refuse", why="a test can neither act nor ask")
+
+
+def _arguments(test: Callable[..., Any], case: FinishedCase, read: ReadValue) -> dict[str, Any]:
+    """Each test gets its own copies. A stage that has passed over the case gives None."""
+    values = {case.source: case.value} | {stage: result.value for stage, result in case.results.items()}
+    arguments: dict[str, Any] = {}
+    for name, parameter in inspect.signature(test).parameters.items():
+        if name in values:
+            kept = values[name]
+            arguments[name] = None if kept is None else read(kept)
+        elif name == ACTIONS:
+            if not all(call.is_whole for call in case.actions):
+                raise SchemaError("the arguments of its actions are not stored in full")
+            calls = deepcopy(case.actions)
+            arguments[name] = [call._replace(result=call.result and read(call.result)) for call in calls]
+        elif parameter.default is parameter.empty:
+            raise SchemaError(f"the version of this case has no stage {name}")
+    return arguments
+
+
+def _describe(error: BaseException) -> str:
+    text = message_of(error)
+    return text if isinstance(error, HexdagError) else f"{type(error).__name__}: {text}"
