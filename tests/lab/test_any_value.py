@@ -21,10 +21,12 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.state import StoredRun
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.case_runs import CaseRun
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.question import Ask
@@ -359,6 +361,7 @@ def messages(lab, run, proposal):
         ms.RetryCases(now, "dana", ("T1",)),
         ms.CancelCases(now, "dana", ("T1",)),
         ms.Poll(now, "dana"),
+        ms.CaseRunEnded(now, "a", 1, "T1", StoredRun(CaseRun())),
         ms.ArchiveCases(now, ("T1",), NOTHING, 1),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),

@@ -12,6 +12,7 @@ from typing import Any
 from ..base.errors import Refused
 from ..dag.catalog import HIGH
 from ..dag.changeset import Changeset
+from ..runs.attempt import FIRST_TEST_FENCE
 from ..runs.budget import budget_of
 from ..runs.cases import WALKER
 from ..runs.run import SETTLED, RunStatus
@@ -20,6 +21,9 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests, days, item_limit
+from .case_tests import jobs
+from .case_tests import reports as job_reports
+from .case_tests.start import start_test
 from .discussion import turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
 from .model_calls import grants
@@ -74,6 +78,8 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         shards.follow_pool(step, message)
         if state.queue is not None:
             walkers.follow_pool(step, message)
+    if isinstance(message, ms.Attach | ms.WorkerSeen):
+        job_reports.follow_pool(step, message)
     if step.state.ledger.open and grants.may_lose_calls(step, message):
         grants.charge_lost(step, message)
     waits.follow_up(step, state, message)
@@ -88,13 +94,17 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
 
 def _route(step: Step, message: ms.Message) -> None:
     is_of_walker = step.state.queue is not None and getattr(message, "node", "") == WALKER
-    if isinstance(message, ms.CallsReported) and is_of_walker:
+    if (fence := getattr(message, "fence", 0)) <= FIRST_TEST_FENCE:
+        job_reports.on_message(step, message, fence)
+    elif isinstance(message, ms.TryOut) and message.cases is not None:
+        start_test(step, message)
+    elif isinstance(message, ms.CallsReported) and is_of_walker:
         case_reports.on_report(step, message)
     elif is_of_walker and not isinstance(message, ms.COMMANDS):
         walkers.on_message(step, message)
     elif isinstance(message, ms.CallsReported) and message.fence < 0:
         trial_steps.on_report(step, message)
-    elif getattr(message, "fence", 0) < 0:
+    elif fence < 0:
         trials.report(step, message)
     elif (routed := shards.route(step, message)) is not None:
         _HANDLERS[type(routed)](step, routed)
@@ -294,6 +304,7 @@ def _tick(step: Step, m: ms.Tick) -> None:
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
     land(step)
+    jobs.dispatch(step)  # the end of a test may apply its proposal
     if step.events:
         turns.drop_needless(step)
         holding.end_holds(step)  # before the nodes are chosen: no further step may come
@@ -388,6 +399,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.LeaseBusy: locks.busy,
     ms.LeaseLost: locks.lost,
     ms.Slept: lambda step, m: None,  # only the time of a study stands still
+    ms.CaseRunEnded: lambda step, m: None,  # no job of a test has its fence
     ms.Tick: _tick,
     ms.Dispatch: _dispatch,
 }

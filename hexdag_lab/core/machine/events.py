@@ -36,6 +36,11 @@ from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
+from .case_tests.events import CaseJobChanged as CaseJobChanged
+from .case_tests.events import CaseTestCharged as CaseTestCharged
+from .case_tests.events import CaseTested as CaseTested
+from .case_tests.events import CaseTestEnded as CaseTestEnded
+from .case_tests.events import CaseTestStarted as CaseTestStarted
 from .discussion.events import TurnBegan as TurnBegan
 from .discussion.events import TurnEnded as TurnEnded
 from .event import Base as Base
@@ -985,6 +990,7 @@ AnyEvent = (
     | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided | UsesCounted
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
+    | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
@@ -994,6 +1000,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
+    CaseJobChanged, CaseTestCharged, CaseTested,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

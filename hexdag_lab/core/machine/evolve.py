@@ -21,6 +21,7 @@ from ..votes.policies.tool_vote import ToolVote
 from . import events as ev
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked
+from .case_tests.evolve_tests import CASE_TESTS
 from .discussion.evolve_turns import TURNS
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
 from .execution.concurrency import queued, taken_out
@@ -542,6 +543,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.TrialStarted: _trial_started,
     ev.NodeTried: _node_tried,
     **STUDIES,
+    **CASE_TESTS,
 }
 _UNHOOKED = frozenset(ev.UNHOOKED)
 _MEASURING = frozenset(

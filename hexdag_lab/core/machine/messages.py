@@ -44,6 +44,7 @@ from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
+from .case_tests.state import StoredRun
 from .steps.record import StepEntry
 from .trials.record import TrialPlan
 
@@ -303,7 +304,9 @@ class AnswerQuestion(_Sent):
 @record
 class TryOut(_Sent):
     """Let the nodes of a proposal run once before the vote. `seen`: the effect digest that was looked at; `sample`: run
-    on a sample those that have one. If the `plan` has its own change, `proposal` is a new id for the trial."""
+    on a sample those that have one. If the `plan` has its own change, `proposal` is a new id for the trial.
+
+    With `cases`, it asks for a test on the rated cases of a queue and that many others, which may cost `budget`."""
 
     proposal: str
     by: str
@@ -312,6 +315,8 @@ class TryOut(_Sent):
     sample: bool = True
     proof: Proof | None = None
     plan: TrialPlan | None = None
+    cases: int | None = None
+    budget: Fraction | None = None
 
     @property
     def own_change(self) -> Changeset | None:
@@ -610,6 +615,14 @@ class Succeeded(_OfAttempt):
 
 
 @record
+class CaseRunEnded(_OfAttempt):
+    """The job of a test has run one of its cases."""
+
+    key: str
+    stored: StoredRun
+
+
+@record
 class Failed(_OfAttempt):
     seconds: float
     failure: Failure
@@ -872,7 +885,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
-    | SlotKept | TellAgent | Replied | RateCase | SetChecks | RecordChecks | ReportJudgeCalls
+    | SlotKept | TellAgent | Replied | RateCase | SetChecks | RecordChecks | ReportJudgeCalls | CaseRunEnded
     | StopNode | AllowSpending | ExpectSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch

@@ -30,6 +30,7 @@ from ..votes.policies.people import deadline_of, opinion_of
 from ..votes.policies.presets import solo as _solo
 from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.trust import Trust
+from .case_tests.state import PastCaseTests
 from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger
 from .queues.state import QueueState
@@ -160,7 +161,7 @@ class RunState(NamedTuple):
     ledger       its calls of language models;  steps  what its scopes have done, and what they wait for
     discussion   its goal, and what agents were asked and have answered
     dry_run      makes this a run that only lists its actions
-    queue        makes this a queue, and has its cases
+    queue        makes this a queue, and has its cases;  case_tests  the tests of its proposals
     timed        the open proposals that may have a deadline; a thousand calls of tools may wait without one
     """
 
@@ -232,6 +233,7 @@ class RunState(NamedTuple):
     dry_run: DryRun | None = None
     queue: QueueState | None = None
     timed: frozenset[str] = frozenset()
+    case_tests: PastCaseTests = PastCaseTests()
 
     @property
     def started(self) -> bool:

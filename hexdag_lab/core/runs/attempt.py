@@ -17,6 +17,8 @@ from .sandbox import Confined
 from .steps import EarlierSteps
 from .value import Kept
 
+FIRST_TEST_FENCE = -(2**60)  #: the jobs of tests count down from here, far below the attempts of trials
+
 AttemptId = tuple[str, str, int]
 """Identifies an attempt: run, node and fence."""
 
@@ -88,6 +90,8 @@ class Task(NamedTuple):
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
     is_exclusive: bool = False  # it holds a lease
     is_rewind: bool = False
+    recordings: tuple[Any, ...] = ()  # in a test, the `CaseRecording` of each case, which the leader adds
+    proposed_in: int = 0  # the number of the test whose proposed side it runs
     avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     goal: str = ""  # of the run, if an agent runs the node
     dry_run: DryRun | None = None  # None: its run is real
@@ -106,6 +110,16 @@ class Task(NamedTuple):
         if self.stages:
             return True
         return self.each is not None and self.each.shard is not None and not self.each.shard.gathers
+
+    @property
+    def is_in_test(self) -> bool:
+        """Whether it belongs to the test of a proposal on past cases."""
+        return self.fence <= FIRST_TEST_FENCE
+
+    @property
+    def pinned_version(self) -> int:
+        """The version whose surroundings it gets in a queue. A proposed one has a number below 0."""
+        return -self.proposed_in or self.version
 
     @property
     def is_in_run(self) -> bool:

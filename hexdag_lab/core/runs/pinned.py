@@ -42,7 +42,7 @@ def is_version_key(key: str) -> bool:
 
 def key_for(task: Task, known: Mapping[str, Surroundings]) -> str:
     """Return the key of a task's surroundings among those that a pool was given."""
-    key = version_key(task.run, task.version)
+    key = version_key(task.run, task.pinned_version)
     return key if key in known and known[key].modules is not None else task.run
 
 

@@ -405,9 +405,8 @@ class _Audit:
                 self._answer(event)
             case ev.TurnBegan(occasion="message") | ev.CaseRated():
                 self._feedback(event)
-            case ev.TrialStarted():
-                m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof, event.plan)
-                proof = self._signature(event.seq, m, event.at)
+            case ev.TrialStarted() | ev.CaseTestStarted():
+                proof = self._signature(event.seq, _request_for(event), event.at)
                 self.votes.append(_vote(event.proposal, event.by, "tried", event.at, event.via, proof, event.proof))
             case ev.ExperimentSubmitted():
                 self._experiment(event)
@@ -636,6 +635,14 @@ class _Audit:
             self.wrong(event.seq, f"v{event.version} follows v{self.state.version}")
         if event.changeset.digest != proposal.changeset.digest:
             self.wrong(event.seq, f"v{event.version} differs from the change that was voted on as {proposal.id}")
+
+
+def _request_for(event: ev.TrialStarted | ev.CaseTestStarted) -> ms.TryOut:
+    if isinstance(event, ev.TrialStarted):
+        return ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof, event.plan)
+    return ms.TryOut(
+        event.at, event.proposal, event.by, event.via, proof=event.proof, cases=event.cases, budget=event.budget
+    )
 
 
 def _vote(id_: str, who: str, said: str, at: float, via: str, words: str, proof: Proof | None) -> Vote:

@@ -25,6 +25,7 @@ MAX_RECENT_CASES = 16  #: an event that adds more is moved at once
 #: a queue also has these without end, from its polls, walkers and votes
 _OF_QUEUES = (
     ev.PollStarted, ev.AttemptsSubmitted, ev.NodeStarted, ev.NodeSucceeded, ev.NodeKept, ev.NodePreviewed,
+    ev.CaseJobChanged, ev.CaseTestCharged, ev.CaseTested,
     ev.WalkerChanged, ev.CasesArchived, ev.HooksSeen, ev.AgentCalled, ev.QuestionAsked, ev.QuestionAnswered,
     ev.ProposalOpened, ev.BallotCast, ev.CallReferred, ev.ProposalApproved, ev.ProposalApplied, ev.ProposalRejected,
     ev.ProposalExpired, ev.ProposalWithdrawn, ev.StepsDropped, ev.NodeFailed,

@@ -10,11 +10,13 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.state import StoredRun
 from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.case_runs import CaseRun
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms, StageResult
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.items import ItemReport
@@ -52,6 +54,11 @@ SENTENCES = [
     (ev.PollRequested(1, 0.0, "ada"), "ada asks for another poll"),
     (ev.ProbeDue(1, 0.0), "the queue may try one case, to see whether the outage is over"),
     (ev.LoadDue(1, 0.0, 2), "the workers may try again to load v2"),
+    (ev.CaseTestStarted(1, 0.0, "p1", "dana", 1, None, (("T1", "bad", ""),), 5), "dana tests p1 on 1 past case"),
+    (ev.CaseJobChanged(1, 0.0, "p1", "submitted"), ""),
+    (ev.CaseTestCharged(1, 0.0, "p1"), ""),
+    (ev.CaseTested(1, 0.0, "p1", "T1", "current", StoredRun(CaseRun())), ""),
+    (ev.CaseTestEnded(1, 0.0, "p1"), "the test of p1 has ended"),
     (ev.CasesArchived(1, 0.0, ("T1",), result("page", "blob")), ""),
     (ev.CasesLeased(1, 0.0, ("T1",), 1, 2), ""),
     (ev.CasesMoved(1, 0.0, ("T1",), "asking"), ""),

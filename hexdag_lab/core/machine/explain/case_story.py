@@ -9,6 +9,11 @@ MAX_KEYS = 3  #: that a sentence lists
 
 CaseEvent = (
     ev.QueueTermsSet
+    | ev.CaseJobChanged
+    | ev.CaseTestCharged
+    | ev.CaseTested
+    | ev.CaseTestEnded
+    | ev.CaseTestStarted
     | ev.CasesAdded
     | ev.WalkerChanged
     | ev.LoadDue
@@ -51,6 +56,17 @@ def about_cases(event: CaseEvent) -> str:
             return f"{event.by} asks for another poll"
         case ev.ProbeDue():
             return "the queue may try one case, to see whether the outage is over"
+    return _about_test(event)
+
+
+def _about_test(event: CaseEvent) -> str:
+    match event:
+        case ev.CaseTestStarted():
+            return f"{event.by} tests {event.proposal} on {counted(len(event.chosen), 'past case')}"
+        case ev.CaseTestEnded() if event.why:
+            return f"the test of {event.proposal} is incomplete: {event.why}"
+        case ev.CaseTestEnded():
+            return f"the test of {event.proposal} has ended"
     return ""
 
 

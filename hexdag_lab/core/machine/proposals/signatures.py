@@ -110,6 +110,8 @@ def _tried(state: RunState, m: ms.TryOut) -> dict[str, str]:
     said["digest"] = voted_on(state.proposals[m.proposal]) if own is None else own.digest.hex()
     if m.plan is not None:
         said["plan"] = hash_of(signable(replace(m.plan, changeset=None))).hex()
+    if m.cases is not None:
+        said["plan"] = f"{m.cases} cases, budget {m.budget}"
     return said
 
 

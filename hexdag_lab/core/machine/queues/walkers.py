@@ -72,10 +72,10 @@ def _grow(step: Step, version: int) -> None:
         return
     walker = Walker(queue.last_fence + 1, version, step.at)
     note_change(step, walker, "submitted")
-    step.act(ef.Submit((_task_of(state, walker)._replace(avoids=avoids),)))
+    step.act(ef.Submit((walker_task(state, walker)._replace(avoids=avoids),)))
 
 
-def _task_of(state: RunState, walker: Walker) -> Task:
+def walker_task(state: RunState, walker: Walker) -> Task:
     version = state.versions[walker.version - 1]
     graph = graph_of(state, walker.version)
     records = dict(records_of(state, walker.version).items())

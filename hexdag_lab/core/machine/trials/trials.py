@@ -43,7 +43,7 @@ WAITS = "it waits for people or agents, and a trial is one attempt"
 def try_out(step: Step, m: ms.TryOut) -> None:
     """A person lets the nodes of a proposal, or new code of their own, run once."""
     state, id_, plan = step.state, m.proposal, m.plan or WHOLE_PROPOSAL
-    refused = _barred(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
+    refused = refusal_to_try(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
     if refused := refused or signatures.refused(state, m, step.at):
         return step.reply(refused)
     running = state.trials.get(id_)
@@ -52,7 +52,7 @@ def try_out(step: Step, m: ms.TryOut) -> None:
         is_repeated = plan.items == state.trial_records[id_].plan.items
         return step.reply(is_repeated or busy)
     change = state.proposals[id_].changeset if plan.changeset is None else plan.changeset
-    then = _applied(state, id_, plan)
+    then = state_if_applied(state, id_, plan)
     names = () if then is None else tuple(name for name in plan.nodes or change.new_specs if _can_run(then, name))
     if stages := [name for name in names if then is not None and is_stage(then, name)]:
         text = f"try_out is not available for {stages[0]}, a stage of the queue {state.run}"
@@ -83,7 +83,7 @@ def _barred_without_proposal(state: RunState, m: ms.TryOut) -> Refused | None:
     return None
 
 
-def _barred(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
+def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
     """The reason why an agent may not try a proposal out; None if it may."""
     proposal = state.proposals.get(m.proposal)
     if proposal is None:
@@ -131,7 +131,7 @@ def _lacks(state: RunState, then: RunState, names: tuple[str, ...], plan: TrialP
     return None if lacks.empty else lacks
 
 
-def _applied(state: RunState, id_: str, plan: TrialPlan) -> RunState | None:
+def state_if_applied(state: RunState, id_: str, plan: TrialPlan) -> RunState | None:
     """The run with the change of a trial applied; None if that conflicts with the graph."""
     rerun = {name for name in plan.nodes if name in state.nodes}
     if plan.changeset is not None:
@@ -190,7 +190,7 @@ def _go_on(step: Step, id_: str) -> None:
     """Start the next nodes of a trial; nodes that cannot run any more are skipped."""
     trial = step.state.trials[id_]
     plan = step.state.trial_records[id_].plan
-    then = _applied(step.state, id_, plan)
+    then = state_if_applied(step.state, id_, plan)
     if then is not None:
         then = replayed(_results(then, trial, sampled=True), then)
     tasks = []

@@ -1,0 +1,73 @@
+"""The events about the test of a proposal on past cases."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import Literal
+
+from ...base.codec import record
+from ...base.frozen import FrozenDict
+from ...runs.case_runs import CaseRole, CaseSide
+from ...runs.value import Kept
+from ...votes.signed import Proof
+from ..event import Event
+from .state import StoredRun
+
+
+@record
+class CaseTestStarted(Event):
+    """A person has started or extended the test of a proposal, with `cases` drawn ones and their own `budget`.
+
+    Attributes:
+        chosen: The key, the role and the criteria of each case that is new, or starts over.
+        limit: What the test may cost from now on.
+    """
+
+    proposal: str
+    by: str
+    cases: int
+    budget: Fraction | None
+    chosen: tuple[tuple[str, CaseRole, str], ...]
+    limit: Fraction
+    via: str = ""
+    proof: Proof | None = None
+
+
+@record
+class CaseJobChanged(Event):
+    """A task of the test of the proposal `test` has a new state. For a shared node, "made" has its `result`."""
+
+    test: str
+    change: Literal["submitted", "started", "made", "ended", "lost"]
+    task: str = ""
+    side: CaseSide = "proposed"
+    keys: tuple[str, ...] = ()
+    worker: str = ""
+    result: Kept | None = None
+
+
+@record
+class CaseTestCharged(Event):
+    """Model calls of a test have `reserved` money, or have ended at some `costs`. Both are by their ids."""
+
+    test: str
+    reserved: FrozenDict[Fraction] = FrozenDict()
+    costs: FrozenDict[Fraction] = FrozenDict()
+
+
+@record
+class CaseTested(Event):
+    """A case has one more run on one side of a test."""
+
+    test: str
+    key: str
+    side: CaseSide
+    stored: StoredRun
+
+
+@record
+class CaseTestEnded(Event):
+    """The test of a proposal is over. `why` is set if it has not got through its cases."""
+
+    proposal: str
+    why: str = ""

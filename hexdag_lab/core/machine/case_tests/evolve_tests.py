@@ -1,0 +1,112 @@
+"""How events change a run's `PastCaseTests`: a part of `evolve`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from ...runs.attempt import FIRST_TEST_FENCE
+from ...runs.model_calls import FREE
+from ..proposals.evolve_proposals import signature_used
+from ..state import RunState
+from . import events as ev
+from .results import paid_for_tests, why_outdated
+from .state import CaseJob, PastCase, PastCaseTest, StoredRun
+
+MAX_KEPT = 10  #: tests, besides those of open proposals
+
+
+def _with_test(state: RunState, test: PastCaseTest) -> RunState:
+    recent = tuple(test if old.number == test.number else old for old in state.case_tests.recent)
+    return state._replace(case_tests=state.case_tests._replace(recent=recent))
+
+
+def _started(state: RunState, e: ev.CaseTestStarted) -> RunState:
+    tests = state.case_tests
+    test = tests.of(e.proposal)
+    if test is None or why_outdated(state, test):
+        test = PastCaseTest(e.seq, e.proposal, state.version, state.proposals[e.proposal].changeset.digest)
+    if any(role == "drawn" and key not in test.cases for key, role, _ in e.chosen):
+        looks = (old.earlier_looks + 1 for old in tests.recent if old.version == state.version)
+        test = test._replace(earlier_looks=max(looks, default=0))
+    cases = test.cases.updated({key: PastCase(key, role, criteria) for key, role, criteria in e.chosen})
+    test = test._replace(by=e.by, cases=cases, limit=test.paid + e.limit, is_running=True, why="")
+
+    recent = [*(old for old in tests.recent if old.number != test.number), test]
+    needed = (old for old in recent[:-MAX_KEPT] if _is_needed(state, old))
+    state = state._replace(case_tests=tests._replace(recent=(*needed, *recent[-MAX_KEPT:])))
+    return signature_used(state, e.by, e.proof)
+
+
+def _is_needed(state: RunState, test: PastCaseTest) -> bool:
+    return test.is_running or (test.proposal in state.open and state.case_tests.of(test.proposal) is test)
+
+
+def _job_changed(state: RunState, e: ev.CaseJobChanged) -> RunState:
+    test = state.case_tests.latest(e.test)
+    if e.change == "submitted":
+        fence = FIRST_TEST_FENCE - state.fence - e.seq
+        return _with_test(state, test._replace(job=CaseJob(e.task, fence, e.side, e.keys)))
+    assert test.job is not None
+    job = test.job
+    match e.change:
+        case "started":
+            return _with_test(state, test._replace(job=job._replace(worker=e.worker)))
+        case "made":
+            test = test._replace(shared=test.shared.updated({job.node: e.result}))
+        case "lost":
+            lost = {key: test.cases[key]._replace(losses=test.cases[key].losses + 1) for key in job.keys}
+            test = test._replace(cases=test.cases.updated(lost))
+    return _with_test(state, test._replace(job=None))
+
+
+def _charged(state: RunState, e: ev.CaseTestCharged) -> RunState:
+    test = state.case_tests.latest(e.test)
+    assert test.job is not None
+    cost = sum(e.costs.values(), FREE)
+    job = test.job._replace(reserved=test.job.reserved.without(e.costs).updated(e.reserved))
+    day_ends_at = None if state.day is None else state.day.ends_at
+    tests = state.case_tests._replace(paid=paid_for_tests(state) + cost, day_ends_at=day_ends_at)
+    return _with_test(state._replace(case_tests=tests), test._replace(job=job, paid=test.paid + cost))
+
+
+def _case_tested(state: RunState, e: ev.CaseTested) -> RunState:
+    test = state.case_tests.latest(e.test)
+    add_run = _with_proposed_run if e.side == "proposed" else _with_current_run
+    case = add_run(test.cases[e.key], e.stored)._replace(losses=0)
+    if test.job is not None:
+        test = test._replace(job=test.job._replace(keys=tuple(key for key in test.job.keys if key != e.key)))
+    return _with_test(state, test._replace(cases=test.cases.updated({e.key: case})))
+
+
+def _with_proposed_run(case: PastCase, stored: StoredRun) -> PastCase:
+    """The first run shows from where both sides are asked afresh."""
+    if not (case.proposed or case.current):
+        case = case._replace(parting=stored.parting if stored.is_fresh else replace(stored.parting, answers=None))
+    return case._replace(proposed=(*case.proposed, stored))
+
+
+def _with_current_run(case: PastCase, stored: StoredRun) -> PastCase:
+    """If an older version has recorded a case, the current side may be the first to need a fresh answer.
+
+    The proposed side then starts over, or it alone would keep the answer that got the case rated."""
+    only_proposed = set(case.proposed[0].parting.answers or ()).difference(stored.parting.answers or ())
+    if not case.current and stored.is_fresh and only_proposed:
+        paid = stored.run.paid + case.proposed[0].run.paid
+        stored = replace(stored, run=replace(stored.run, paid=paid))
+        case = case._replace(parting=replace(case.parting, answers=stored.parting.answers), proposed=())
+    return case._replace(current=(*case.current, stored))
+
+
+def _ended(state: RunState, e: ev.CaseTestEnded) -> RunState:
+    return _with_test(state, state.case_tests.latest(e.proposal)._replace(is_running=False, why=e.why))
+
+
+CASE_TESTS: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.CaseTestStarted: _started,
+    ev.CaseJobChanged: _job_changed,
+    ev.CaseTestCharged: _charged,
+    ev.CaseTested: _case_tested,
+    ev.CaseTestEnded: _ended,
+}

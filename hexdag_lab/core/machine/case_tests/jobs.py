@@ -1,0 +1,157 @@
+"""Submits and ends the jobs of tests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...evidence.case_rule import runs_needed
+from ...runs.attempt import Task
+from ...runs.case_runs import CaseRun, CaseSide
+from ...runs.cases import KILLS_WORKERS, WALKER
+from ...runs.dry_run import DryRun
+from ...runs.model_calls import FREE, CallSettings
+from ...runs.run import SETTLED, NodeRecord, NodeState
+from ...runs.shards import MAX_LOSSES
+from .. import effects as ef
+from .. import events as ev
+from ..execution.attempts import capable, task_of
+from ..proposals.proposals import settle
+from ..queues.leases import ALONE_AFTER, concurrency_of
+from ..queues.state import Walker
+from ..queues.table import graph_of, queue_of
+from ..queues.walkers import walker_task
+from ..state import RunState
+from ..step import Step
+from ..steps.record import StepRecord
+from ..trials.record import WHOLE_PROPOSAL
+from ..trials.trials import state_if_applied
+from .results import why_outdated
+from .state import PastCase, PastCaseTest, StoredRun
+
+MAX_AT_ONCE = 16  #: cases of a job. They all start together, so it keeps its worker for the time of one case
+
+
+def dispatch(step: Step) -> None:
+    stop_needless(step)
+    for test in step.state.case_tests.recent:
+        if test.is_running and test.job is None:
+            _go_on(step, test.proposal)
+
+
+def stop_needless(step: Step) -> None:
+    for test in step.state.case_tests.recent:
+        if not test.is_running:
+            continue
+        proposal = step.state.proposals[test.proposal]
+        if why := f"the proposal is {proposal.state}" if proposal.terminal else why_outdated(step.state, test):
+            end_test(step, test.proposal, f"the test has stopped, because {why}")
+
+
+def end_test(step: Step, proposal: str, why: str = "") -> None:
+    end_job(step, proposal)
+    step.emit(ev.CaseTestEnded, proposal=proposal, why=why)
+    settle(step, proposal)
+
+
+def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) -> None:
+    """The provider may bill the calls that were under way, so they are charged their reservations."""
+    if (job := step.state.case_tests.latest(proposal).job) is None:
+        return
+    if job.reserved:
+        step.emit(ev.CaseTestCharged, test=proposal, costs=job.reserved)
+    step.act(ef.Recall(((job.node, job.fence),)))
+    step.emit(ev.CaseJobChanged, test=proposal, change=change, **fields)
+
+
+def _go_on(step: Step, proposal: str) -> None:
+    test = step.state.case_tests.latest(proposal)
+    for case, side in _needed_runs(test):
+        if (stored := _without_running(step.state, case, side)) is not None:
+            step.emit(ev.CaseTested, test=proposal, key=case.key, side=side, stored=stored)
+    if step.state.case_tests.latest(proposal) is not test:
+        return _go_on(step, proposal)
+    if not (needed := list(_needed_runs(test))):
+        return end_test(step, proposal)
+    if any(step.state.nodes[name].state not in SETTLED for name in graph_of(step.state).needed):
+        return None
+    first, side = needed[0]
+    then = step.state if side == "current" else proposed_state(step.state, test)
+    if then is None or not graph_of(then).stages:
+        return end_test(step, proposal, "the proposal does not fit the queue's graph")
+    if (node := _next_shared_node(then)) is None:
+        cases = [case for case, its_side in needed if its_side == side]
+        count = 1 if first.losses >= ALONE_AFTER else min(MAX_AT_ONCE, concurrency_of(then) or MAX_AT_ONCE)
+        return _submit(step, proposal, then, WALKER, side, cases[:count])
+    if side == "current" or then.dag.nodes[node].effects or then.dag.nodes[node].exclusive:
+        return end_test(step, proposal, f"{node} has no result on the {side} side, and a test cannot run it")
+    return _submit(step, proposal, then, node, side, [])
+
+
+def _needed_runs(test: PastCaseTest) -> Iterator[tuple[PastCase, CaseSide]]:
+    """Rated cases come first, in case the money ends."""
+    for case in sorted(test.cases.values(), key=lambda case: case.role not in ("bad", "good")):
+        if sides := runs_needed(case.compared()):
+            yield case, sides[0]
+
+
+def _without_running(state: RunState, case: PastCase, side: CaseSide) -> StoredRun | None:
+    """Return the next run of a case if it is hopeless, or if an earlier test has made it."""
+    if case.losses >= MAX_LOSSES:
+        return StoredRun(CaseRun("not_checked", KILLS_WORKERS.message))
+    if side == "proposed":
+        return None
+    tests = (test for test in state.case_tests.recent if test.version == state.version)
+    for earlier in filter(None, (test.cases.get(case.key) for test in tests)):
+        if earlier.criteria != case.criteria or len(earlier.current) <= len(case.current):
+            continue
+        stored = earlier.current[len(case.current)]
+        if stored.planned == case.parting and stored.run.outcome != "not_checked":
+            return replace(stored, run=replace(stored.run, paid=FREE))
+    return None
+
+
+def proposed_state(state: RunState, test: PastCaseTest) -> RunState | None:
+    """Return the run with a proposal applied, and with the shared results that its test has made."""
+    if (then := state_if_applied(state, test.proposal, WHOLE_PROPOSAL)) is None:
+        return None
+    made = {}
+    for name, result in test.shared.items():
+        made[name] = NodeRecord(NodeState.SKIPPED if result is None else NodeState.SUCCEEDED, result=result)
+    return then._replace(nodes=then.nodes.update(made))
+
+
+def _next_shared_node(state: RunState) -> str | None:
+    needed = [name for name in graph_of(state).needed if not state.nodes[name].passed]
+    missing = (name for name in {*needed, *state.dag.above(*needed)} if not state.nodes[name].passed)
+    return min(missing, key=lambda name: (state.dag.level(name), name), default=None)
+
+
+def _submit(step: Step, proposal: str, then: RunState, node: str, side: CaseSide, cases: list[PastCase]) -> None:
+    keys = tuple(case.key for case in cases)
+    step.emit(ev.CaseJobChanged, test=proposal, change="submitted", task=node, side=side, keys=keys)
+    test = step.state.case_tests.latest(proposal)
+    if node == WALKER:
+        task = walker_task(then, Walker(0, then.version, step.at))
+    else:
+        task = task_of(then._replace(nodes=then.nodes.set(node, NodeRecord()), steps=StepRecord()), node)
+    if not capable(then, task.requires):
+        return end_test(step, proposal, f"no worker has {', '.join(sorted(task.requires))}")
+    return step.act(ef.Submit((_as_job(task, step.state, test),)))
+
+
+def _as_job(task: Task, state: RunState, test: PastCaseTest) -> Task:
+    """Workers know only the graphs of real versions, so `ctx.dag` is the current one on both sides."""
+    assert test.job is not None
+    return task._replace(
+        fence=test.job.fence,
+        version=state.version,
+        sees=state.version,
+        proposed_in=test.number if test.job.side == "proposed" else 0,
+        dry_run=DryRun(queue_of(state).terms.allow),
+        calls=CallSettings(state.ledger.models, has_budget=True),
+        spending=task.spending and task.spending._replace(budget=None),
+        shares=False,
+        in_notebook=False,
+        stages=tuple(stage._replace(task=_as_job(stage.task, state, test)) for stage in task.stages),
+    )

@@ -1,0 +1,114 @@
+"""Decides what the pool reports about the job of a test, and grants its model calls their money."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+
+from ...base.frozen import FrozenDict
+from ...runs.cases import WALKER
+from ...runs.model_calls import FREE, CallGrant, CallIntent, CallReport, Grants, dollars
+from ...runs.worker import WorkerState
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..model_calls.amounts import amount_of
+from ..state import RunState
+from ..step import Step
+from .jobs import end_job, end_test
+from .results import paid_for_tests
+from .state import CaseJob, PastCaseTest
+
+ENDED = CallGrant("refuse", why="its test has ended")
+
+
+def on_message(step: Step, m: ms.Message, fence: int) -> None:
+    test = next((test for test in step.state.case_tests.recent if test.job and test.job.fence == fence), None)
+    if isinstance(m, ms.CallsReported):
+        calls = (ENDED,) * len(m.report.intents) if test is None else _decide_calls(step, test, m.report)
+        step.act(ef.Answer(m.worker, m.node, fence, m.number, Grants(calls, pace=m.pace)))
+    elif isinstance(m, ms.Checkpointed):
+        step.act(ef.Answer(m.worker, m.node, fence, m.number, test is not None))
+    elif test is not None and test.job is not None:
+        _follow_job(step, test.proposal, test.job, m)
+
+
+def _follow_job(step: Step, proposal: str, job: CaseJob, m: ms.Message) -> None:
+    what = f"the {job.side} version" if job.node == WALKER else f"the proposed {job.node}"
+    match m:
+        case ms.Started() if not job.worker:
+            step.emit(ev.CaseJobChanged, test=proposal, change="started", worker=m.worker)
+        case ms.Started() if m.repeat or m.worker != job.worker:
+            _lose(step, proposal, job)
+        case ms.CaseRunEnded() if m.key in job.keys:
+            pickles = FrozenDict({stage: step.sign(kept) for stage, kept in m.stored.pickles.items()})
+            step.emit(ev.CaseTested, test=proposal, key=m.key, side=job.side, stored=replace(m.stored, pickles=pickles))
+        case ms.Succeeded():
+            end_job(step, proposal, "made", result=m.result)
+        case ms.Skipped():
+            end_job(step, proposal, "made")
+        case ms.Failed():
+            end_test(step, proposal, f"{what} cannot run: {m.failure}")
+        case ms.Suspended() if job.node != WALKER:
+            end_test(step, proposal, f"{what} cannot run: {m.lacks_money or 'it waits for people or agents'}")
+        case ms.Suspended() | ms.Unbegun() | ms.Lost():
+            _lose(step, proposal, job)
+
+
+def _lose(step: Step, proposal: str, job: CaseJob) -> None:
+    if job.node == WALKER:
+        end_job(step, proposal, "lost" if job.keys else "ended")
+    else:
+        end_test(step, proposal, f"the worker of the proposed {job.node} was lost")
+
+
+def follow_pool(step: Step, m: ms.Attach | ms.WorkerSeen) -> None:
+    """Give up the jobs that have gone with their pool or their worker. Their cases get another."""
+    for test in step.state.case_tests.recent:
+        if test.job is None:
+            continue
+        if isinstance(m, ms.Attach):
+            end_job(step, test.proposal)
+        elif m.worker == test.job.worker and m.state in (WorkerState.FAILED, WorkerState.GONE):
+            _lose(step, test.proposal, test.job)
+
+
+# -- money
+
+
+def _decide_calls(step: Step, test: PastCaseTest, report: CallReport) -> tuple[CallGrant, ...]:
+    """A report is repeated until it is answered, so only the calls that have a reservation are charged."""
+    assert test.job is not None
+    reserved = test.job.reserved
+    ended = {receipt.id: receipt.cost for receipt in report.receipts} | dict.fromkeys(report.unsent, FREE)
+    costs = {id_: reserved[id_] if cost is None else cost for id_, cost in ended.items() if id_ in reserved}
+    if costs:
+        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict(costs))
+    return tuple(_reserve(step, step.state.case_tests.latest(test.proposal), intent) for intent in report.intents)
+
+
+def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
+    assert test.job is not None
+    amount = amount_of(step.state.ledger, intent) or FREE
+    if test.job.reserved.get(intent.id) == amount:
+        return CallGrant("send")
+    jobs = filter(None, (other.job for other in step.state.case_tests.recent))
+    held = sum(money for job in jobs for id_, money in job.reserved.items() if id_ != intent.id)
+    left, limit = _money_left(step.state, test)
+    if amount and amount > left:
+        return CallGrant("refuse", why=f"no money is left: a call may cost {dollars(amount)}, which is over {limit}")
+    if amount and amount + held > left:
+        return CallGrant("wait")
+    step.emit(ev.CaseTestCharged, test=test.proposal, reserved=FrozenDict({intent.id: amount}))
+    return CallGrant("send")
+
+
+def _money_left(state: RunState, test: PastCaseTest) -> tuple[Fraction, str]:
+    """Tests take nothing from the cases. They may spend a daily budget once more, or what another budget has left."""
+    own = test.limit - test.paid, f"the test's limit of {dollars(test.limit)}; test again with a higher budget="
+    if state.budget is None or state.budget.cost is None:
+        return own
+    left = state.budget.cost - paid_for_tests(state)
+    if state.day is None:
+        left -= state.paid
+    return min(own, (left, "what the queue's budget leaves for tests; raise the budget, and test again"))

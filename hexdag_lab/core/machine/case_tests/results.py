@@ -1,0 +1,38 @@
+"""Looks up the test of a proposal."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+from ...evidence.case_summary import CasesSummary
+from ...runs.model_calls import FREE
+from ..state import RunState
+from .state import PastCaseTest
+
+
+def test_of(state: RunState, proposal: str) -> PastCaseTest | None:
+    """Return the latest test of a proposal. Those of proposals that were decided long ago are forgotten."""
+    return state.case_tests.of(proposal)
+
+
+def summary_of(state: RunState, proposal: str) -> CasesSummary | None:
+    if (test := test_of(state, proposal)) is None:
+        return None
+    cases = tuple(case.compared(test.why) for case in test.cases.values())
+    return CasesSummary(cases, test.earlier_looks, bool(why_outdated(state, test)))
+
+
+def why_outdated(state: RunState, test: PastCaseTest) -> str:
+    """The version that its own proposal has made does not outdate a test."""
+    if state.proposals[test.proposal].changeset.digest != test.change:
+        return "the proposal was revised"
+    if state.version != test.version and state.versions[test.version].proposal != test.proposal:
+        return f"the queue has moved on to v{state.version}"
+    return ""
+
+
+def paid_for_tests(state: RunState) -> Fraction:
+    """Return what the tests of a queue have cost; under a daily budget, today."""
+    if state.day is not None and state.day.ends_at != state.case_tests.day_ends_at:
+        return FREE
+    return state.case_tests.paid

@@ -1,0 +1,92 @@
+"""Decides a person's request for a test: its cases, and its limit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from fractions import Fraction
+from hashlib import sha256
+from itertools import chain, islice
+
+from ...base.errors import Refused
+from ...evidence.case_rule import MAX_RUNS, tally_case
+from ...runs.case_runs import CaseRole
+from ...runs.cases import CaseRecord
+from ...runs.model_calls import FREE
+from .. import events as ev
+from .. import messages as ms
+from ..proposals import signatures
+from ..queues.table import queue_of
+from ..state import RunState
+from ..step import Step
+from ..trials.trials import refusal_to_try
+from .jobs import end_job, stop_needless
+from .results import test_of, why_outdated
+from .state import PastCaseTest
+
+MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a dearer one
+
+
+def start_test(step: Step, m: ms.TryOut) -> None:
+    """Asking again adds the cases that are missing, and repeats those that were not checked, or were rated anew."""
+    state = step.state
+    if state.queue is None:
+        return step.reply(Refused(f"{state.run} is a run, and has no past cases", rule="queue", fix="use p.try_out()"))
+    if m.cases is None or m.cases < 0 or (m.budget or FREE) < 0 or m.plan is not None or not m.sample:
+        return step.reply(Refused("cases and budget must be 0 or more", rule="queue", fix="use p.test(cases=30)"))
+    if refused := refusal_to_try(state, m, step.at) or signatures.refused(state, m, step.at):
+        return step.reply(refused)
+    stop_needless(step)
+    test = test_of(step.state, m.proposal)
+    if test is not None and why_outdated(state, test):
+        test = None
+    roles = choose_cases(state, m.cases, () if test is None else test.cases)
+    if not roles:
+        text = f"queue {state.run} has no past case to test {m.proposal} on"
+        return step.reply(Refused(text, rule="nothing-to-try", fix="test it when some cases are done, with cases=30"))
+    wanted = ((key, role, _criteria_of(state, key)) for key, role in roles.items())
+    chosen = tuple((key, role, criteria) for key, role, criteria in wanted if _has_to_run(test, key, criteria))
+    if not chosen:
+        return step.reply(True)
+    if test is not None and test.job is not None and any(key in test.job.keys for key, _, _ in chosen):
+        end_job(step, m.proposal)
+    limit = _default_limit(state, roles) if m.budget is None else m.budget
+    asked = {"proposal": m.proposal, "by": m.by, "cases": m.cases, "budget": m.budget, "via": m.via, "proof": m.proof}
+    step.emit(ev.CaseTestStarted, **asked, chosen=chosen, limit=limit)
+    return step.reply(True)
+
+
+def choose_cases(state: RunState, count: int, known: Iterable[str] = ()) -> dict[str, CaseRole]:
+    """Return the rated cases and the `known` ones, and draw others until `count` are unrated.
+
+    Each version has its own random order, so that its tests can share the runs of the current side."""
+    queue = queue_of(state)
+    roles: dict[str, CaseRole] = {}
+    drawn = [key for key in known if key not in roles]
+    taken = {*roles, *drawn}
+    seed = state.versions[-1].at
+    keys = sorted(chain.from_iterable(queue.arrivals), key=lambda key: sha256(ascii((seed, key)).encode()).digest())
+    others = (key for key in keys if key not in taken and _was_handled(queue.case(key)))
+    drawn += islice(others, min(max(0, count - len(drawn)), queue.total))
+    roles.update(dict.fromkeys(drawn, "drawn"))
+    return roles
+
+
+def _was_handled(case: CaseRecord | None) -> bool:
+    """One that was added as done has no recording."""
+    return case is not None and case.state == "done" and case.leases > 0
+
+
+def _criteria_of(state: RunState, key: str) -> str:
+    return ""
+
+
+def _has_to_run(test: PastCaseTest | None, key: str, criteria: str) -> bool:
+    if test is None or key not in test.cases or test.cases[key].criteria != criteria:
+        return True
+    return not test.is_running and tally_case(test.cases[key].compared(test.why)).status == "not_checked"
+
+
+def _default_limit(state: RunState, keys: Iterable[str]) -> Fraction:
+    """Enough for all runs of both sides, at the recorded prices."""
+    price = sum((case.cost for case in filter(None, map(queue_of(state).case, keys))), FREE)
+    return max(MIN_LIMIT, 2 * MAX_RUNS * price)

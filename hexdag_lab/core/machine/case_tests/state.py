@@ -1,0 +1,129 @@
+"""`PastCaseTest`: what a run keeps of one test. The conversations are in the blob store."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import NamedTuple
+
+from ...base.codec import record
+from ...base.frozen import FrozenDict
+from ...runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
+from ...runs.model_calls import FREE
+from ...runs.value import Kept
+
+
+@record
+class Parting:
+    """Where a run leaves the recording of its case.
+
+    Attributes:
+        answers: The ids of the model calls that are replayed; None for all, until a request is new.
+        lookups: The read-only tools that run again, because their code has changed.
+    """
+
+    answers: tuple[str, ...] | None = None
+    lookups: tuple[str, ...] = ()
+
+
+@record
+class StoredRun:
+    """A run of a case with its record.
+
+    Attributes:
+        page: Has the whole case, as a page of the archive does. `large_values` has what that refers to.
+        pickles: The results that have to be signed before anybody reads them, by stage.
+        planned: Where it was told to leave the recording. `parting` is where it has.
+        is_fresh: Whether it has asked a model.
+    """
+
+    run: CaseRun
+    page: Kept | None = None
+    large_values: tuple[Kept, ...] = ()
+    pickles: FrozenDict[Kept] = FrozenDict()
+    planned: Parting = Parting()
+    parting: Parting = Parting()
+    is_fresh: bool = False
+
+
+class PastCase(NamedTuple):
+    """A case in a test.
+
+    Attributes:
+        criteria: Identifies the rating and the tests by which its runs are judged.
+        parting: That of all its further runs, on both sides.
+        losses: How many workers have died while it ran.
+    """
+
+    key: str
+    role: CaseRole
+    criteria: str
+    parting: Parting = Parting()
+    current: tuple[StoredRun, ...] = ()
+    proposed: tuple[StoredRun, ...] = ()
+    losses: int = 0
+
+    def runs(self, side: CaseSide) -> tuple[StoredRun, ...]:
+        return self.current if side == "current" else self.proposed
+
+    def compared(self, why_not: str = "") -> ComparedCase:
+        current = tuple(stored.run for stored in self.current)
+        proposed = tuple(stored.run for stored in self.proposed)
+        return ComparedCase(self.key, self.role, current, proposed, why_not)
+
+
+class CaseJob(NamedTuple):
+    """A task of a test in the pool. `keys` has the cases that it has left, and `reserved` the calls under way."""
+
+    node: str
+    fence: int
+    side: CaseSide
+    keys: tuple[str, ...]
+    worker: str = ""
+    reserved: FrozenDict[Fraction] = FrozenDict()
+
+
+class PastCaseTest(NamedTuple):
+    """The test of one revision of a proposal against one version.
+
+    Attributes:
+        number: Unique in its run.
+        change: The digest of the proposal's change.
+        earlier_looks: How often a test against this version was started or extended before.
+        limit: The most that `paid` may come to.
+        shared: The results of the shared nodes that the proposal changes; None for one that was skipped.
+        why: Why it has ended early.
+    """
+
+    number: int
+    proposal: str
+    version: int
+    change: bytes
+    by: str = ""
+    earlier_looks: int = 0
+    limit: Fraction = FREE
+    paid: Fraction = FREE
+    cases: FrozenDict[PastCase] = FrozenDict()
+    shared: FrozenDict[Kept | None] = FrozenDict()
+    job: CaseJob | None = None
+    is_running: bool = True
+    why: str = ""
+
+
+class PastCaseTests(NamedTuple):
+    """The recent tests of a queue, the latest last.
+
+    Attributes:
+        paid: What all of its tests have cost. Under a daily budget, those of the day until `day_ends_at`.
+    """
+
+    recent: tuple[PastCaseTest, ...] = ()
+    paid: Fraction = FREE
+    day_ends_at: float | None = None
+
+    def of(self, proposal: str) -> PastCaseTest | None:
+        return next((test for test in reversed(self.recent) if test.proposal == proposal), None)
+
+    def latest(self, proposal: str) -> PastCaseTest:
+        test = self.of(proposal)
+        assert test is not None
+        return test
