@@ -127,7 +127,7 @@ class RunningCall:
         with self._lock:
             if self._cancel is None:
                 self._is_stopped = True
-                raise_in(thread)
+                _raise_in(thread)
                 return
         self.withdraw()
 
@@ -163,11 +163,11 @@ class RunningCall:
                 return False
             if frames_of(thread)[:1] != stack[:1]:  # it has moved on while we were looking
                 return False
-            raise_in(thread)
+            _raise_in(thread)
             return True
 
 
-def raise_in(thread: threading.Thread) -> None:
+def _raise_in(thread: threading.Thread) -> None:
     if thread.ident is not None:
         ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
 

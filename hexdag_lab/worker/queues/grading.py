@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import threading
 from collections.abc import Callable, Mapping
@@ -23,7 +22,7 @@ from ...core.runs.ratings import ACTIONS, CaseCheck, Rating
 from ...core.runs.steps import StepGrant, StepIntent
 from ...model_calls import tap
 from ..failures import message_of
-from ..process.timeout import raise_in
+from ..process.timeout import RunningCall
 from ..reporter.attempt_calls import AttemptCalls, LabLink
 from ..steps.arguments import digest_of
 from ..steps.dry_guards import install_guards
@@ -92,7 +91,7 @@ def run_test(name: str, test: Callable[..., Any], case: FinishedCase, context: G
         thread.join(JUDGE_SECONDS - TEST_SECONDS)
     check = thread.check
     if check is None:
-        raise_in(thread)
+        thread.call.withdraw()
         seconds = JUDGE_SECONDS if thread.is_judge else TEST_SECONDS
         check = CaseCheck(None, f"the test gave no answer within {seconds:g} s", is_postponed=True)
     return replace(check, is_judge=thread.is_judge)
@@ -105,6 +104,7 @@ class _TestThread(threading.Thread):
         self._task = Task("", name, 1, 1, 0, 0, "", FrozenDict(), (), dry_run=DryRun(context.allow))
         self.check: CaseCheck | None = None
         self.is_judge = False
+        self.call = RunningCall()
 
     def run(self) -> None:
         link = self._grading.link._replace(report=self._report)
@@ -114,7 +114,7 @@ class _TestThread(threading.Thread):
         scope = StepScope(steps, calls.scope)
         try:
             with scope.entered():
-                check = CaseCheck(self._call())
+                check = CaseCheck(self.call.run(self._answer))
         except BaseException as error:  # the user's code, which may even exit
             check = CaseCheck(None, type(error).__name__ if is_private else _describe(error))
         # A test that has caught a refusal has gone on with a wrong value.
@@ -123,10 +123,8 @@ class _TestThread(threading.Thread):
         why = check.why and masked_data("", check.why, steps.secrets)
         self.check = replace(check, why=encodable(shortened(why, MAX_REASON)))
 
-    def _call(self) -> bool:
-        answer = self._test(**_arguments(self._test, self._case, self._grading.read))
-        if inspect.iscoroutine(answer):
-            answer = asyncio.run(answer)
+    def _answer(self, running: RunningCall) -> bool:
+        answer = running.result(self._test(**_arguments(self._test, self._case, self._grading.read)))
         if answer is None or inspect.isgenerator(answer):
             raise SchemaError("the test has returned no truth value; let it return True or False")
         return bool(answer)
