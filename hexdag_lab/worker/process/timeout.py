@@ -161,6 +161,9 @@ class RunningCall:
                 return False
             if is_importing(frames) or is_cleaning_up(frames) or _is_in(_SHARED_MODULES, frames):
                 return False
+            # In Python 3.11, a new thread has its parent's id until it runs. It would get `Stopped`, and never start.
+            if any(frame.f_code.co_qualname == "Thread.start" for frame in frames):
+                return False
             if frames_of(thread)[:1] != stack[:1]:  # it has moved on while we were looking
                 return False
             _raise_in(thread)
