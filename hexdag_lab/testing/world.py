@@ -286,7 +286,7 @@ class World:
         else:
             self.seen.counts.update(event.kind for event in made)
         answers = [effect.value for effect in asked if isinstance(effect, ef.Reply)]
-        if len(answers) != isinstance(message, ms.COMMANDS):
+        if len(answers) != isinstance(message, (*ms.COMMANDS, ms.ArchiveCases)):
             raise Broken(f"{type(message).__name__} got {len(answers)} answers")
         if after is not state and (wrong := violations(after)):
             raise Broken("; ".join(wrong))

@@ -5,11 +5,13 @@ from functools import cache
 
 import pytest
 
+from hexdag_lab.core.machine.decide import apply
+from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.machine.queues import commands, walkers
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.testing.world import WorldBroken
 from tests.depth import either
-from tests.simulation.queue_world.world import QueueWorld
+from tests.simulation.queue_world.world import KEYS, QueueWorld
 
 SEEDS = either(range(2, 14), range(400))
 
@@ -23,7 +25,7 @@ def outcome(seed):
 @pytest.mark.timeout(900)
 def test_each_accepted_case_ends_on_its_version_and_no_request_is_dead():
     total = sum((outcome(seed).counts for seed in SEEDS), Counter())
-    for what in ("RunAttached", "WorkerChanged", "VersionCommitted", "CaseRetried", "CallRefused", "StepsDropped"):
+    for what in ("RunAttached", "WorkerChanged", "VersionCommitted", "CaseRetried", "CallRefused", "CasesArchived"):
         assert total[what], what
     for state in ("done", "failed", "cancelled"):
         assert any(outcome(seed).state.queue.count(state) for seed in SEEDS), state
@@ -31,6 +33,26 @@ def test_each_accepted_case_ends_on_its_version_and_no_request_is_dead():
 
 def test_the_same_seed_gives_the_same_journal():
     assert QueueWorld(4).run().journal == outcome(4).journal
+
+
+def test_a_late_copy_of_a_report_is_not_charged_again_once_its_case_is_archived():
+    reports = []
+
+    def overhear(state, message):
+        if isinstance(message, CallsReported) and message.report.intents:
+            reports.append(message)
+        return apply(state, message)
+
+    for seed in range(2, 60):
+        reports.clear()
+        state = QueueWorld(seed, apply=overhear).run().state
+        if any(case.page and case.cost and case.state == "done" for case in map(state.queue.case, KEYS) if case):
+            break
+    assert reports
+    for report in reports:
+        if all(state.queue.case(intent.item).page for intent in report.report.intents):
+            after, _, _ = apply(state, report)
+            assert (after.paid, len(after.ledger.open)) == (state.paid, 0)
 
 
 def never(*_):

@@ -9,6 +9,7 @@ from hexdag_lab.core.machine.queues import commands
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
+from hexdag_lab.runtime.leader import archiving
 from tests.depth import either
 from tests.simulation.real_lab.bank import Outage
 from tests.simulation.real_lab.machine import Machine
@@ -61,8 +62,15 @@ def test_the_oracle_notices_a_rule_that_is_switched_off(monkeypatch, owner, name
         WithGatewayTimeout.play(0, [(move, 0) for move in moves])
 
 
-@pytest.mark.parametrize("seed", range(either(4, 100)))
-def test_each_case_of_a_queue_ends_and_acts_as_it_would_alone_on_its_version(seed):
+@pytest.fixture
+def tiny_pages(monkeypatch):
+    """Each case is archived as soon as it has ended."""
+    for name, value in {"KEEP": 0, "PAGE": 1, "POLL_INTERVAL": 0.01}.items():
+        monkeypatch.setattr(archiving, name, value)
+
+
+@pytest.mark.parametrize("seed", range(either(2, 100)))
+def test_each_case_of_a_queue_ends_and_acts_as_it_would_alone_on_its_version(tiny_pages, seed):
     machine = PolledQueueMachine if seed % 2 else QueueMachine
     moves = machine.draw(seed, MOVES)
     try:

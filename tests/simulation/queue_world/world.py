@@ -14,6 +14,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.queues.archive import settled_cases
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.votes.ballot import Choice
@@ -151,8 +152,19 @@ class QueueWorld(World):
         super()._commit(batch)
         for _, event in batch.events:
             self.law.follow(event, self.state)
+            if isinstance(event, ev.CaseEnded):
+                self.later(self.more.expovariate(1), self._archive)
         if batch.events:
             self.law.check_requests(self.state)
+
+    def _wake(self, seconds):
+        """Like a real leader, it pauses between ticks. A deadline that decides nothing stays due."""
+        super()._wake(seconds if self.inbox else max(seconds, 0.2))
+
+    def _archive(self):
+        """Far sooner than a real leader, so that late reports and votes meet archived cases."""
+        if keys := sorted(case.key for case in settled_cases(self.state, self.state.queue.cases.values())):
+            self.post(ms.ArchiveCases(self.now, tuple(keys), encode(keys), self.state.seq))
 
     def _check_end(self):
         self.law.check_end(self.state)

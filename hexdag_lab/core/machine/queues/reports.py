@@ -67,7 +67,7 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
     by_stage = defaultdict[str, list[CallIntent]](list)
     granted = dict[str, CallGrant]()
     for intent in m.report.intents:
-        if _is_of_cancelled_case(step.state, intent):
+        if _is_too_late(step.state, intent, m.at):
             granted[intent.id] = CallGrant("wait")  # until its walker stops that case
         else:
             by_stage[_stage_of(step.state, intent)].append(intent)
@@ -81,13 +81,14 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
     return tuple(granted[intent.id] for intent in m.report.intents)
 
 
-def _is_of_cancelled_case(state: RunState, intent: CallIntent) -> bool:
-    """A call inside a tool does not count, because a running action finishes."""
+def _is_too_late(state: RunState, intent: CallIntent, sent_at: float) -> bool:
     place = intent.place
-    if place is None or not place.stage or place.scope != place.root or intent.agent or intent.id in state.ledger.open:
+    case = queue_of(state).case(place.item) if place and place.stage else None
+    if place is None or case is None or intent.agent or intent.id in state.ledger.open:
         return False
-    case = queue_of(state).case(place.item)
-    return case is not None and case.state == "cancelled"
+    if case.page is not None and sent_at <= case.ended_at:  # a copy of a report, whose call is paid and archived
+        return True
+    return case.state == "cancelled" and place.scope == place.root  # a running action may finish
 
 
 def _stage_of(state: RunState, intent: CallIntent) -> str:
