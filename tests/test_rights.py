@@ -34,6 +34,7 @@ ACTED = (
     ev.ProposalMade,
     ev.BallotCast,
     ev.TrialStarted,
+    ev.CaseTestStarted,
     ev.TurnBegan,
     ev.ProposalJudged,
     ev.QuestionAnswered,
@@ -186,10 +187,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
-        elif verb in ("add", "case", "cases"):
-            run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket: ticket, each="tickets")))
-            run.pause()
-            run.add({"T1": "waits"})
+        elif verb in ("add", "case", "cases", "test", "/api/test"):
+            run = busy_queue(lab, verb)
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -210,6 +209,18 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
         if verb == "resume":
             run.pause()
         yield lab, run
+
+
+def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
+    run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket, times=1: ticket * times, each="tickets")))
+    if verb in ("test", "/api/test"):
+        run.add({"T1": "done"})
+        run.wait(30)
+        run.set_params("copy", {"times": 2}, by="bot")
+        return run
+    run.pause()
+    run.add({"T1": "waits"})
+    return run
 
 
 def flag_by_all(experiment: hx.Experiment) -> None:
@@ -262,7 +273,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "drain": [{"worker": "inline"}],
     "choose": [{"draft": "next", "choice": 0}],
 }
-OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER]}
+OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER], "/api/test": [{"proposal": "r/p1"}]}
 OVER_MCP: dict[str, list[Any]] = {
     "node": [("fit",)],
     "why": [("fit",)],
@@ -314,6 +325,7 @@ IN_A_TERMINAL = {
     "set-result": ["r fit 7 --pool inline"],
     "vote": ["r/p4 approve"],
     "try": ["r/p4"],
+    "test": ["r/p1"],
     "tell": ["r planner hello --pool inline"],
     "judge": ["r/p3 good"],
     "answer": ["r/ok.1 yes"],

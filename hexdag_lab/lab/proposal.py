@@ -21,10 +21,12 @@ from ..core.evidence.evidence import Evidence
 from ..core.evidence.fix_summary import FixSummary
 from ..core.evidence.proposed_parts import ProposedPart
 from ..core.machine import messages as ms
+from ..core.machine.case_tests.results import test_of
 from ..core.machine.explain.markdown import pull_request
 from ..core.machine.explain.needed import needed_for
 from ..core.machine.proposals.other_results import set_in_name_of, with_late_reruns
 from ..core.machine.proposals.renewal import renewal_id
+from ..core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
 from ..core.proposals.corrections import changed_arguments, secret_in_correction, typed_value
@@ -43,6 +45,8 @@ from .file_check import checked_state
 from .file_support import file_support
 from .kernel import public_names
 from .pull.preview import reviewed_diff
+from .queues.proposal_test import ProposalTest, check_cases
+from .results import warn_user
 from .run_index import unknown_id
 from .source_change import stored_functions
 from .trial import TrialHandle
@@ -242,6 +246,55 @@ class ProposalHandle(ProposalView):
         seen = seen or self.effect_digest or ""
         self._command(ms.TryOut(time.time(), self._id, who, via, seen, sample and plan is None, plan=plan))
         return TrialHandle(self._connection, self._run_id, self._id)
+
+    def estimate_test(self, cases: int = DEFAULT_CASES) -> CasesOffer:
+        """Return how many cases `test` would run, about what that costs, and which tools would really run."""
+        state = self._state
+        return offer_test(state, check_cases(state, cases), test_of(state, self._id))
+
+    def test(
+        self,
+        cases: int = DEFAULT_CASES,
+        *,
+        budget: float | None = None,
+        by: Agent | str | None = None,
+        via: str = "notebook",
+        seen: str = "",
+    ) -> ProposalTest:
+        """Run a queue's past cases dry, as proposed and as it is now, and compare the two. Read the code first.
+
+        Model calls are paid. Tools without `@hx.tool` really run, and a warning names them. Calling this again keeps
+        the results so far, and runs only the cases that are new, rated anew or not checked.
+
+        Args:
+            cases: How many done cases to draw at random, besides all rated ones.
+            budget: The most that it may cost, in dollars. Tests do not use the money of real cases.
+            by: A person whose vote would be enough. Defaults to the lab's owner.
+            via: Where the request was made, for the audit.
+            seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.
+
+        Returns:
+            The test, which has only just started.
+
+        Raises:
+            NotAllowed: If `by` is no such person.
+            AlreadyDecided: If the proposal is not open.
+            Refused: If it is no change of a queue, or the queue has no done case.
+        """
+        if warning := self.estimate_test(cases).warning:
+            warn_user(warning, UserWarning)
+        who = name_of(by or self._connection.owner)
+        seen = seen or self.effect_digest or ""
+        limit = Budget(cost=budget).cost
+        self._command(ms.TryOut(time.time(), self._id, who, via, seen, cases=int(cases), budget=limit))
+        return ProposalTest(*self.followed, card=self)
+
+    @property
+    def last_test(self) -> ProposalTest | None:
+        """Its test on past cases, whoever has started it; None if there was none."""
+        if test_of(self._state, self._id) is None:
+            return None
+        return ProposalTest(*self.followed, card=self)
 
     def vote(
         self,

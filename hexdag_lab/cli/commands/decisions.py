@@ -1,15 +1,17 @@
-"""Commands about decisions: `vote`, `try`, `answer`, `judge`, `trust`, `simulate-votes`."""
+"""Commands about decisions: `vote`, `try`, `test`, `answer`, `judge`, `trust`, `simulate-votes`."""
 
 from __future__ import annotations
 
 import argparse
 import json
 import shlex
+import warnings
 from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import AlreadyDecided, HexdagError, Refused
 from ...core.machine.proposals.renewal import renewal_id
+from ...core.machine.queues.case_offer import DEFAULT_CASES
 from ...core.machine.steps.doubts import with_same_cause
 from ...core.proposals.proposal import run_of
 from ...core.votes.ballot import choice_of
@@ -54,6 +56,12 @@ def add(commands: Commands) -> None:
     trial.add_argument(
         "--no-sample", dest="sample", action="store_false", help="run on all data, even if the node has a sample"
     )
+    test = commands.add("test", _test, "test a queue's proposal on past cases, in a dry run", "proposal")
+    test.add_argument("--cases", type=int, default=DEFAULT_CASES, help="besides the rated ones; default: %(default)s")
+    test.add_argument("--budget", type=float, metavar="DOLLARS", help="the most that the test may cost")
+    test.add_argument("--estimate", action="store_true", help="only print its size and its price")
+    test.add_argument("--yes", action="store_true", help="start although tools without @hx.tool would really run")
+    test.add_argument("--by", default=None, help="the person who tests it; default: your login name")
     answer = commands.add("answer", _answer, "answer a node's question", "question")
     answer.add_argument("value", help="one of its options, free text, or JSON for a form")
     answer.add_argument("--result", default="", help="with 'it was done': what the tool returns, as JSON or text")
@@ -150,6 +158,20 @@ def _try(options: argparse.Namespace) -> None:
         found = proposal.try_out(options.by or lab.owner, sample=options.sample, via="key").wait()
         for name, value in found.items():
             print(f"{name} = {value!r}"[:200])
+
+
+def _test(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        proposal = lab.proposal(options.proposal)
+        offer = proposal.estimate_test(options.cases)
+        print(offer.text, flush=True)
+        if options.estimate:
+            return
+        if offer.unmarked and not options.yes:
+            raise Refused("the test has not started", rule="unmarked", fix="add --yes if these tools only read")
+        with warnings.catch_warnings(action="ignore", category=UserWarning):  # the offer has said it
+            test = proposal.test(options.cases, budget=options.budget, by=options.by, via="key")
+        print(test.wait())
 
 
 def _answer(options: argparse.Namespace) -> None:

@@ -877,6 +877,14 @@ class CallReferred(Event):
 
 
 @record
+class ChangeReferred(Event):
+    """The change of a queue needs a person, because of its test. With an empty `why`, it no longer does."""
+
+    proposal: str
+    why: str
+
+
+@record
 class RequestAnswered(Event):
     """A study has reopened for the requests for changes to its proposal, cannot do so, or has found no revision."""
 
@@ -993,7 +1001,8 @@ AnyEvent = (
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
-    | CallReferred | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
+    | CallReferred | ChangeReferred
+    | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
 )  # fmt: skip

@@ -98,7 +98,7 @@ class Electorate:
         authors: The people who have written a part of it in a study, and whose vote is therefore not that one.
         fixes_file: Whether it is the fix of a file. That needs a person's vote too, and has no deadline.
         raises_cost: Whether it adds money to the budget. If no voter can answer, the lab's owner decides that.
-        needs_person: Why agents may not decide this call of a tool, whatever the policy; empty if they may.
+        needs_person: Why agents may not decide this call of a tool or change of a queue; empty if they may.
         credit_key: Under `EarnedTrust`, identifies the credit of these agents for this tool.
         is_trusted: Whether that credit was enough for their yes to decide.
         changes_queue: Whether it changes a queue. It then has no deadline.

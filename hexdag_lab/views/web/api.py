@@ -23,6 +23,7 @@ from tornado.web import RequestHandler, stream_request_body
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ...core.machine.proposals.call_ballots import why_not_editable
+from ...core.machine.queues.case_offer import DEFAULT_CASES
 from ...core.machine.state import RunState
 from ...core.proposals.corrections import editable_arguments
 from ...core.votes.ballot import choice_of
@@ -45,7 +46,8 @@ CallCards = dict[str, tuple[RunState, dict[str, Any]]]
 def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
-    return [(r"/api/state", _State, given), (r"/api/vote", _Vote, given), (r"/api/answer", _Answer, given)]
+    handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
+    return [(path, handler, given) for path, handler in handlers.items()]
 
 
 @stream_request_body  # otherwise Tornado reads a body of any request into memory, or drops the connection
@@ -219,6 +221,34 @@ class _Answer(_JsonHandler):
         except (HexdagError, ValueError) as error:
             return self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
         return self.tell(state=state, **({"answer": str(notice)} if notice else {}))
+
+
+class _StartTest(_JsonHandler):
+    async def post(self) -> None:
+        """Test a queue's proposal on past cases; its card gets the result. `"estimate": true` starts nothing.
+
+        takes   `proposal`, `cases`, `seen`, `estimate`
+        gives   `rated`, `drawn`, `price`, `unmarked`"""
+        try:
+            asked = {"cases": DEFAULT_CASES, "seen": "", "estimate": False, **json.loads(self.body)}
+            types = {name: type(value) for name, value in asked.items()}
+            if types != {"proposal": str, "cases": int, "seen": str, "estimate": bool}:
+                raise TypeError("it takes the strings proposal and seen, the number cases, and the flag estimate")
+        except (ValueError, TypeError, RecursionError) as error:
+            return self.refuse(400, f"the request is not valid ({error})", '{"proposal": "desk/p1", "cases": 30}')
+        try:
+            self.tell(**await asyncio.to_thread(self._start, **asked))
+        except StoreUnavailable as error:
+            self.refuse(503, str(error), "try again once the store answers")
+        except (HexdagError, ValueError) as error:
+            self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
+
+    def _start(self, proposal: str, cases: int, seen: str, estimate: bool) -> dict[str, Any]:
+        handle = self.lab.proposal(proposal)
+        offer = handle.estimate_test(cases)
+        if not estimate:
+            handle.test(cases, by=self.agent, via=VIA, seen=seen)
+        return offer._asdict()
 
 
 def state_of(

@@ -71,6 +71,14 @@ def choose_cases(state: RunState, count: int, known: Iterable[str] = ()) -> dict
     return roles
 
 
+def cases_to_run(state: RunState, count: int, test: PastCaseTest | None) -> dict[str, CaseRole]:
+    """Return those of the chosen cases for which a test has no result that still holds."""
+    if test is None or why_outdated(state, test):
+        return choose_cases(state, count)
+    roles = choose_cases(state, count, test.cases)
+    return {key: role for key, role in roles.items() if _has_to_run(test, key, _criteria_of(state, key))}
+
+
 def _was_handled(case: CaseRecord | None) -> bool:
     """One that was added as done has no recording."""
     return case is not None and case.state == "done" and case.leases > 0

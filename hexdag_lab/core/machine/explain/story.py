@@ -378,7 +378,9 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{event.advice.by} advises on {event.proposal}: {event.advice.choice.value.replace('_', ' ')}"
         case ev.VoterAdded():
             return f"{event.seat.id} joins the vote on {event.proposal}"
-        case ev.CallReferred():
+        case ev.ChangeReferred(why=""):
+            return f"{event.proposal} no longer waits for a test"
+        case ev.CallReferred() | ev.ChangeReferred():
             return f"{event.proposal} goes to a person: {event.why}"
         case ev.RequestAnswered():
             return f"{event.proposal}: {event.answer}"

@@ -22,6 +22,7 @@ from .. import effects as ef
 from .. import events as ev
 from ..execution.readiness import current_wave
 from ..questions.questions import resume
+from ..queues.case_gate import why_person_decides
 from ..state import RunState
 from ..step import Step
 from ..steps.passes import may_be_outdated
@@ -119,6 +120,10 @@ def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         opinion = opinion_of(step.state.policy, proposal.cast(), dearer, step.at)
         if opinion.verdict not in (Verdict.YES, Verdict.NONE):
             return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes", ()
+    if why := why_person_decides(step.state, proposal):  # its test may have gone out of date while it waited
+        referred = replace(proposal.electorate, needs_person=why)
+        if opinion_of(step.state.policy, proposal.cast(), referred, step.at).verdict not in (Verdict.YES, Verdict.NONE):
+            return why, ()
     return asked_again(proposal, rebased, effect)
 
 

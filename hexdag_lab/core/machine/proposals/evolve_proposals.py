@@ -99,7 +99,7 @@ def _with_credit(state: RunState, id_: str, at: float) -> RunState:
     return state._replace(tools=state.tools.with_votes(state.proposals[id_], at))
 
 
-def call_referred(state: RunState, e: ev.CallReferred) -> RunState:
+def referred(state: RunState, e: ev.CallReferred | ev.ChangeReferred) -> RunState:
     electorate = state.proposals[e.proposal].electorate
     assert electorate is not None
     return _with_proposal(state, e.proposal, electorate=_replace(electorate, is_trusted=False, needs_person=e.why))
@@ -170,7 +170,8 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
     ev.ToolPolicySet: tool_policy_set,
-    ev.CallReferred: call_referred,
+    ev.CallReferred: referred,
+    ev.ChangeReferred: referred,
     ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,
 }

@@ -23,6 +23,7 @@ from ...votes.policy import Electorate, Verdict
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import counts_dollars
+from ..queues.case_gate import refer_change
 from ..state import RunState
 from ..step import Step
 from ..studies.opening import opened as opened_studies
@@ -508,6 +509,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     waits for the next tick."""
     at = step.at if at is None else min(at, step.at)
     refer_if_needed(step, step.state.proposals[id_])
+    refer_change(step, step.state.proposals[id_])
     proposal = step.state.proposals[id_]
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
         return

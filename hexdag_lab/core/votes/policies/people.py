@@ -119,6 +119,8 @@ class PersonForRisk(WrappingPolicy):
             people = (electorate.owner,)
         person = first_answer(ballots, people)
         why = "this run has finished; the change would restart it"
+        if electorate.needs_person:
+            why = electorate.needs_person
         if electorate.risky:
             why = f"{', '.join(electorate.risky)}: high risk"
         if electorate.measured:
@@ -174,6 +176,8 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 
 
 def _needs_person(electorate: Electorate) -> bool:
+    if electorate.changes_queue and electorate.needs_person:
+        return True
     return bool(electorate.wakes or electorate.risky or electorate.measured or electorate.fixes_file)
 
 

@@ -1,0 +1,32 @@
+"""In a queue with ratings or tests, agents alone cannot apply a change that is untested, worse, or breaks a case."""
+
+from __future__ import annotations
+
+from ...proposals.proposal import Proposal, ProposalState
+from .. import events as ev
+from ..case_tests.results import summary_of
+from ..state import RunState
+from ..step import Step
+
+
+def why_person_decides(state: RunState, proposal: Proposal) -> str:
+    """Return what keeps agents from applying a change; "" if nothing does. A person's proposal counts as their vote."""
+    proposer = state.seats.get(proposal.by)
+    if state.queue is None or (proposer is not None and proposer.human):
+        return ""
+    summary = summary_of(state, proposal.id)
+    if summary is not None:
+        return summary.objection
+    if state.queue.ratings or state.queue.tests:
+        return "it is not tested on past cases"
+    return ""
+
+
+def refer_change(step: Step, proposal: Proposal) -> None:
+    """Record whether a change needs a person now. Ratings, tests and versions come while its vote is open."""
+    electorate = proposal.electorate
+    if proposal.state is not ProposalState.OPEN or electorate is None or not electorate.changes_queue:
+        return
+    why = why_person_decides(step.state, proposal)
+    if why != electorate.needs_person:
+        step.emit(ev.ChangeReferred, proposal=proposal.id, why=why)

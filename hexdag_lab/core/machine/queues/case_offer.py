@@ -1,0 +1,63 @@
+"""What a person is told before they start the test of a proposal."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ...base.safe_text import safe_line
+from ...base.wording import counted, dollars, first_few
+from ...evidence.case_rule import MAX_RUNS
+from ..case_tests.start import cases_to_run
+from ..case_tests.state import PastCaseTest
+from ..state import RunState
+from ..steps.unmarked_tools import MAX_NAMED
+from .table import graph_of, queue_of
+
+DEFAULT_CASES = 30
+
+
+class CasesOffer(NamedTuple):
+    """The size and the price of a test that has not started.
+
+    Attributes:
+        rated: The number of rated cases.
+        drawn: The number of other done cases.
+        price: In dollars, if each case costs what it did, on both sides, and the bad ones are fixed. Replayed answers
+            make a test cheaper. A dearer model, or cases that vary, make it dearer.
+        unmarked: The tools without `@hx.tool` that the queue's agents have used. They really run.
+    """
+
+    rated: int
+    drawn: int
+    price: float
+    unmarked: tuple[str, ...]
+
+    @property
+    def warning(self) -> str:
+        """The notice of unmarked tools; empty if none was seen."""
+        if not self.unmarked:
+            return ""
+        return safe_line(f"Tools without @hx.tool really run in a test: {first_few(self.unmarked, MAX_NAMED)}.")
+
+    @property
+    def text(self) -> str:
+        """All of this in a sentence or two."""
+        price = f", for about {dollars(self.price)}" if self.price else ""
+        return f"A dry run of {counted(self.rated + self.drawn, 'past case')}{price}. {self.warning}".strip()
+
+    def __repr__(self) -> str:
+        return self.text
+
+
+def offer_test(state: RunState, cases: int = DEFAULT_CASES, test: PastCaseTest | None = None) -> CasesOffer:
+    """Return what a test with so many drawn cases would run, beyond the results of an earlier `test`."""
+    queue = queue_of(state)
+    roles = cases_to_run(state, cases, test)
+    price = 0.0
+    for key, role in roles.items():
+        if (case := queue.case(key)) is not None:
+            pairs = MAX_RUNS if role == "bad" else 1
+            price += 2 * pairs * float(case.cost)
+    rated = sum(role in ("bad", "good") for role in roles.values())
+    unmarked = {tool for stage in graph_of(state).stages for tool in state.steps.of_node(stage).unmarked}
+    return CasesOffer(rated, len(roles) - rated, price, tuple(sorted(unmarked)))

@@ -1,0 +1,178 @@
+"""`ProposalTest`: the live result of `ProposalHandle.test`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Generator
+from fractions import Fraction
+from numbers import Integral
+from typing import Any, Self
+
+from ...core.base.errors import Refused
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import first_few
+from ...core.evidence.case_summary import CasesSummary
+from ...core.evidence.figures import HoldoutVerdict
+from ...core.machine.case_tests.results import summary_of, test_of
+from ...core.machine.state import RunState
+from ...core.runs.action_diff import ActionChange
+from ...runtime.publish.feed import Feed
+from ...runtime.publish.item_frames import frame_of
+from ..results import warn_user
+from ..waiting import awaited, wait
+
+MAX_NAMED = 5  #: cases in a warning
+
+
+def check_cases(state: RunState, cases: object) -> int:
+    """Return the number of cases to draw, or raise if a test cannot draw them."""
+    if state.queue is None:
+        text = f"{state.run} is no queue, so it has no past cases"
+        raise Refused(text, rule="queue", fix="use try_out(), or hexdag-lab try in a terminal")
+    if isinstance(cases, bool) or not isinstance(cases, Integral):
+        raise TypeError(f"cases must be a whole number, not {cases!r}; to have a certain case tested, rate it")
+    if int(cases) < 0:
+        raise ValueError(f"cases must be 0 or more, not {cases}; 0 tests only the rated cases")
+    return int(cases)
+
+
+class ProposalTest:
+    """The test of a queue's proposal on past cases. A cell shows it live, and its results wait for its end.
+
+    Example:
+        >>> test = p.test(cases=30)
+        >>> test.fixed, test.broken, test.verdict
+    """
+
+    def __init__(self, feed: Feed, id_: str, card: object) -> None:
+        self._feed = feed
+        self._id = id_
+        self._card = card
+
+    @property
+    def fixed(self) -> list[str]:
+        """The keys of the cases that are right only as proposed, in all of four runs a side."""
+        return self._result().fixed
+
+    @property
+    def broken(self) -> list[str]:
+        """The keys of the cases that are wrong, or fail, only as proposed, in all of four runs a side."""
+        return self._result().broken
+
+    @property
+    def varies(self) -> list[str]:
+        """The keys of the cases whose sides differed at first, but not in all further runs."""
+        return self._result().varies
+
+    @property
+    def not_checked(self) -> list[str]:
+        """The keys of the cases about which the test says nothing. `why(key)` has the reason."""
+        return self._result().not_checked
+
+    @property
+    def to_read(self) -> list[str]:
+        """The keys of the bad cases without `expect`, which only a person can judge."""
+        return list(self._result().to_read)
+
+    @property
+    def read_today(self) -> list[str]:
+        """The keys of the cases that have made a new lookup, and so have seen today's data."""
+        return self._result().read_today
+
+    @property
+    def verdict(self) -> HoldoutVerdict:
+        """Whether the drawn cases pass all tests more often: "better", "worse", "unclear" or "unchecked"."""
+        return self._result().verdict
+
+    @property
+    def current_price(self) -> float | None:
+        """The mean price of a case in the current version, in dollars; None if it is unknown."""
+        return _as_float(self._result().current_price)
+
+    @property
+    def proposed_price(self) -> float | None:
+        """The mean price of a case as proposed, in dollars; None if it is unknown."""
+        return _as_float(self._result().proposed_price)
+
+    @property
+    def cost(self) -> float:
+        """What the test has cost, in dollars."""
+        return float(self._result().cost)
+
+    @property
+    def outdated(self) -> bool:
+        """Whether the queue's version has changed since. This does not wait."""
+        return self._summary(self._feed.state).is_outdated
+
+    def why(self, key: str | int | None = None) -> str:
+        """Return what the verdict rests on; with a key, that case's tally or why it is not checked.
+
+        Raises:
+            KeyError: If the case is not in the test.
+        """
+        summary = self._result()
+        if key is None:
+            return summary.why
+        if str(key) not in summary.tallies:
+            raise KeyError(f"the case {key!r} is not in this test; rate it, and test again")
+        tally = summary.tallies[str(key)]
+        if tally.status == "not_checked":
+            return tally.why
+        return f"{tally.text}: {tally.why}" if tally.why else tally.text
+
+    def changed_actions(self) -> Any:
+        """Return how the actions of the two sides' first runs differ, and warn if some cases are not checked.
+
+        The DataFrame has the columns of `Comparison.changed_actions`: item, tool, change, before and after.
+        """
+        summary = self._result()
+        rows = [(key, *change) for key, changes in summary.action_changes.items() for change in changes]
+        rows = json.loads(json.dumps(rows))  # a copy, with lists in place of the journal's tuples
+        heads = ("item", *ActionChange._fields)
+        if summary.not_checked:
+            warn_user(safe_line(f"not checked: {first_few(summary.not_checked, MAX_NAMED)}"), UserWarning)
+        return frame_of(range(len(rows)), {head: [row[at] for row in rows] for at, head in enumerate(heads)})
+
+    def wait(self, timeout: float | None = None) -> Self:
+        """Wait for the end of the test, and return it. `await test` does the same.
+
+        Raises:
+            TimeoutError: After `timeout` seconds. The test goes on.
+        """
+        self._result(timeout)
+        return self
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        yield from awaited(self._feed, self._has_ended, _nobody).__await__()
+        return self
+
+    def _result(self, timeout: float | None = None) -> CasesSummary:
+        return self._summary(wait(self._feed, self._has_ended, timeout, _nobody, mentions_rejections=False))
+
+    def _has_ended(self, state: RunState) -> bool:
+        test = test_of(state, self._id)
+        return test is None or not test.is_running
+
+    def _summary(self, state: RunState) -> CasesSummary:
+        summary = summary_of(state, self._id)
+        if summary is None:
+            text = f"the test of {self._id} is no longer kept"
+            raise Refused(text, rule="decided", fix="propose the change again, and test that")
+        return summary
+
+    def __repr__(self) -> str:
+        return self._summary(self._feed.state).headline
+
+    def _ipython_display_(self) -> None:
+        from IPython.display import display
+
+        display(self._card)
+
+
+def _nobody(state: RunState) -> str:
+    """A test never waits for a person."""
+    return ""
+
+
+def _as_float(price: Fraction | None) -> float | None:
+    return None if price is None else float(price)
