@@ -93,7 +93,11 @@ def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False)
     settings = task.calls or CallSettings()
     # A trial runs code that nobody has approved yet.
     calls = AttemptCalls(
-        settings, functions, is_private=is_private, notes_routes=task.fence > 0, may_wait=task.is_in_run
+        settings,
+        world.wrap_link(functions),
+        is_private=is_private,
+        notes_routes=task.fence > 0,
+        may_wait=task.is_in_run,
     )
     calls.may_have_acted = task.effects
     return calls

@@ -14,6 +14,7 @@ from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
 from .process.withdrawal import Withdrawal
+from .reporter.attempt_calls import LabLink
 from .results.original import Handle, Original, original
 from .results.recent import Recent
 from .safepoint import Answers
@@ -52,3 +53,4 @@ class Services(NamedTuple):
     is_outdated: Callable[[], bool] = lambda: False  #: whether the settings of its process have changed under it
     has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
+    wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`

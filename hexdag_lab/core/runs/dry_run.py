@@ -33,7 +33,7 @@ def dry_run_of(dry_run: object, allow: object) -> DryRun | None:
     """Return what the user's `dry_run=` and `allow=` ask for; None for a real run."""
     if not isinstance(dry_run, bool):
         raise SchemaError(f"dry_run= must be True or False, not {brief(dry_run)}")
-    hosts = _hosts_in(allow)
+    hosts = hosts_in(allow)
     if dry_run:
         return DryRun(hosts)
     if hosts:
@@ -41,7 +41,7 @@ def dry_run_of(dry_run: object, allow: object) -> DryRun | None:
     return None
 
 
-def _hosts_in(allow: object) -> tuple[str, ...]:
+def hosts_in(allow: object) -> tuple[str, ...]:
     if allow is None:
         return ()
     if isinstance(allow, str | bytes) or not isinstance(allow, Iterable):

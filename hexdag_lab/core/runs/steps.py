@@ -90,7 +90,7 @@ class StepIntent:
         identity: Identifies the call without its count, which is `number`. See `step_key`.
         injected: The plain data that a framework has handed to the tool, in the form of `arguments`.
         injected_ids: Identify the fields of that data. `subject` identifies all that are not clocks or the like.
-        fixed_code: If the tool assigns globals, such as a counter, identifies its code without their values.
+        fixed_code: Identifies its code without the globals that it assigns, or the data in which it looks things up.
         settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
         editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
         may_take_note: Whether the tool's result can tell a model of a correction.

@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...core.base.field_types import checked
+from ...core.machine.case_tests.jobs import proposed_state
 from ...core.machine.state import RunState, Version
 from ...core.runs.attempt import Task
 from ...core.runs.pinned import pin_name, version_key, with_secrets_of
@@ -87,6 +88,14 @@ MOST_NOTICES = 40  #: of one run
 LONGEST_TEXT = 600  #: characters of a notice
 
 
+def _versions_up_to(state: RunState, number: int) -> Sequence[Version]:
+    """`number` is a `Task.pinned_version`."""
+    if number > 0:
+        return state.versions[:number]
+    proposed = (proposed_state(state, test) for test in state.case_tests.recent if test.number == -number)
+    return (next(proposed, None) or state).versions
+
+
 class RunSurroundings:
     """The leader's side of `artifacts.surroundings`."""
 
@@ -99,7 +108,7 @@ class RunSurroundings:
         self._notices: dict[str, dict[str, RunNotice]] = {}
         self._unwritten: set[str] = set()
         self._latest: dict[str, Surroundings] = {}
-        self._queues: dict[str, Sequence[Version]] = {}
+        self._queues: dict[str, RunState] = {}
         self._pinned: dict[str, dict[int, Surroundings | None]] = {}  # by queue and version, whose secrets it has
 
     def expire(self, run: str) -> None:
@@ -125,7 +134,7 @@ class RunSurroundings:
     def follow(self, run: str, state: RunState) -> None:
         """Note the versions of a run, if it is a queue."""
         if state.queue is not None:
-            self._queues[run] = state.versions
+            self._queues[run] = state
         elif self._queues.pop(run, None) is not None:  # it was deleted
             latest = self._latest.get(run)
             for number in self._pinned.pop(run, {}):
@@ -138,14 +147,15 @@ class RunSurroundings:
             return
         now = self._latest.get(run)
         given = self._pinned.setdefault(run, {})
-        for number in {task.version for task in tasks}:
+        for number in {task.pinned_version for task in tasks}:
             if number in given and given[number] == now:
                 continue
-            versions = self._queues[run][:number]
+            versions = _versions_up_to(self._queues[run], number)
             pins, _ = await read_pins(self._store, run, self._hmac_key)
             pinned = pins.get(pin_name(versions[-1].inputs))
             if pinned is None:
-                text = f"this lab lacks the settings of v{number} of queue {run}, so it runs with those of this program"
+                text = f"this lab lacks the settings of v{len(versions)} of queue {run}"
+                text += ", so it runs with those of this program"
                 self.add(run, RunNotice(text, f"{text}; call lab.queue with the graph to store them"))
                 continue
             pinned = replace(pinned, modules=await asyncio.to_thread(modules_of, versions, pinned, read_code))

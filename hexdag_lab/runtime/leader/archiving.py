@@ -15,12 +15,11 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.machine.messages import ArchiveCases
-from ...core.machine.queues.archive import gather_case, settled_cases
+from ...core.machine.queues.archive import PageEntry, gather_case, page_entry, settled_cases
 from ...core.machine.queues.table import queue_of
 from ...core.machine.state import RunState
 from ...ports import Blobs
 from ...worker.results import stored, values
-from ..publish.past_cases import PageEntry, page_entry
 
 KEEP = 100  #: ended cases that stay whole, because people mostly look at the newest ones
 PAGE = 100  #: cases

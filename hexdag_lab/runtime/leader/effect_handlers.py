@@ -33,6 +33,7 @@ from ..artifacts.cache import Cache
 from ..artifacts.shipping import Shipping
 from ..artifacts.stored_surroundings import RunSurroundings
 from ..thread import cancelled
+from .recordings import with_recordings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process
 _log = logging.getLogger(__name__)
@@ -71,6 +72,8 @@ class EffectHandlers:
                 self._desk.ask_answer(run, effect.question, effect.agent)
             elif isinstance(effect, ef.AskReply):
                 self._desk.ask_reply(run, effect.turn, effect.agent)
+            elif isinstance(effect, ef.Submit) and any(task.is_in_test for task in effect.tasks):
+                self.queues.add(run, partial(self._submit_job, effect.tasks[0], state))
             else:
                 self.queues.add(run, partial(self._perform, run, effect))
         if state.resting and events:
@@ -155,6 +158,12 @@ class EffectHandlers:
             *(self._cache.find(node, key, first, folder=folder) for (node, key), first in sought)
         )
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
+
+    async def _submit_job(self, task: Task, state: RunState) -> None:
+        try:
+            await self._submit(task.run, [await asyncio.to_thread(with_recordings, task, state, self._shipping)])
+        except Exception as error:  # a damaged page must not stop the effects of real cases
+            self._put(task.run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
         fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]

@@ -10,21 +10,15 @@ from functools import lru_cache
 from typing import Any
 
 from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.base.serial import dumps, loads
+from ...core.base.serial import loads
 from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.queues.archive import WholeCase, gather_case
+from ...core.machine.queues.archive import PageEntry, WholeCase, gather_case
 from ...core.machine.queues.table import queue_of
 from ...core.machine.state import RunState
 from ...core.runs.cases import CaseRecord
 from .item_list import ReadBatch
 
 MAX_CACHED_PAGES = 8
-
-PageEntry = dict[str, str]
-
-
-def page_entry(case: WholeCase) -> PageEntry:
-    return {name: dumps(part).decode() for name, part in case._asdict().items()}
 
 
 def whole_case(state: RunState, key: str, read: ReadBatch) -> WholeCase:
@@ -42,7 +36,11 @@ def whole_case(state: RunState, key: str, read: ReadBatch) -> WholeCase:
     queue = queue_of(state)
     if key in queue.cases:
         return gather_case(state, key)
-    row = queue.archived[key]
+    return read_case(queue.archived[key], read)
+
+
+def read_case(row: CaseRecord, read: ReadBatch) -> WholeCase:
+    """Return the case that the page of a small row has."""
     return WholeCase(whole_row(row, read), *(_read_part(row, name, read) for name in WholeCase._fields[1:]))
 
 

@@ -36,6 +36,8 @@ from ..services import Services
 from ..steps.scope import InputIds, StepScope
 from .case import CaseSteps, HeldCase
 
+HAS_EFFECTS = Failure("NotAllowed", "it has effects=True, so no test runs it; mark its actions with @hx.tool instead")
+
 
 class _Visit(NamedTuple):
     """A case in a stage."""
@@ -140,6 +142,8 @@ class LoadedStage:
                 return StageResult("absent")
             others = named_arguments(self._loaded, self._task, arguments)
             value = arguments[item_parameter(self._loaded, self.name, source, others)] = items[key]
+        if self._task.effects and self._task.dry_run is not None:
+            return HAS_EFFECTS
         _visit.set(_Visit(self._steps_for(held), arguments, []))
         item = MapItem(held.case.number, key, f"{self._ids.of(value)}.0", value, self._ids.of(key))
         outcome = None if held.is_stopped else await self._call_with_retries(item)

@@ -75,9 +75,12 @@ def _hold_back(method: str, url: str, empty_response: Callable[[], Any]) -> Any:
         return empty_response()
     path = "/".join(each if _PLAIN_SEGMENT.fullmatch(each) else "…" for each in parts.path.split("/"))
     name = f"{method.upper()} {host}{path}"
+    allowing = f'start a dry run with allow=["{host}"] (--allow in a terminal)'
+    if scope is not None and scope.attempt.task.is_in_test:
+        allowing = f'give lab.queue allow=["{host}"]'
     fix = (
         "if it changes something, send it from a function with @hx.tool. If it only reads, use "
-        f'@hx.tool(read_only=True), or start a dry run with allow=["{host}"] (--allow in a terminal)'
+        f"@hx.tool(read_only=True), or {allowing}"
     )
     error = NotAllowed(f"{name} was refused, because this is a dry run", rule="dry-run", fix=fix)
     refused = HeldCall("refused", name, error=str(error))

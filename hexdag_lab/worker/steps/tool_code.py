@@ -40,7 +40,7 @@ def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
     """
     parts, objects = _walk(function, frozenset(), with_data=with_data)
     code = ToolCode(digest_of(parts), any(map(_is_state, objects)), digest_of(*map(_settings_in, objects)))
-    if variables := frozenset(_assigned_globals(objects)):
+    if (variables := frozenset(_assigned_globals(objects))) or with_data:
         parts, objects = _walk(function, variables, with_data=False)
         code = code._replace(fixed_digest=digest_of(parts), settings=digest_of(*map(_settings_in, objects)))
     return code

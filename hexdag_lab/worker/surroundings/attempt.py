@@ -23,6 +23,7 @@ from ...pickling.ship import Loaded, RunCode, load, modules_in, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..process.slots import CodeHabits
+from ..queues.dry_job import DryJob
 from ..queues.walker import walk
 from .drift import searchable
 from .generators import DrawWatch, References
@@ -75,9 +76,14 @@ def execute_watched(
             say(RunNotice(f"{task.label} was blocked", world.seat.warning))
         say(message)
 
+    if task.is_in_test:  # so that it changes none of the globals that real cases have
+        scope = f"{scope} in tests"
     token = run_code.set(RunCode(scope, watch, warn=warn_user))
     try:
         with notices_to(say):
+            if task.is_in_test:
+                attempt = partial(walk, task) if task.stages else partial(execute, task, code, upstream)
+                return DryJob(task, say, world).run(attempt)
             if task.stages:
                 return walk(task, say, world)
             return execute(task, code, upstream, say_notices_first, world)

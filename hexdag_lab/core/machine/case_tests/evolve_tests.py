@@ -26,7 +26,7 @@ def _started(state: RunState, e: ev.CaseTestStarted) -> RunState:
     tests = state.case_tests
     test = tests.of(e.proposal)
     if test is None or why_outdated(state, test):
-        test = PastCaseTest(e.seq, e.proposal, state.version, state.proposals[e.proposal].changeset.digest)
+        test = PastCaseTest(e.seq, e.proposal, state.version, state.proposals[e.proposal].changeset)
     if any(role == "drawn" and key not in test.cases for key, role, _ in e.chosen):
         looks = (old.earlier_looks + 1 for old in tests.recent if old.version == state.version)
         test = test._replace(earlier_looks=max(looks, default=0))

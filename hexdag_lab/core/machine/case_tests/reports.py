@@ -23,7 +23,7 @@ ENDED = CallGrant("refuse", why="its test has ended")
 
 
 def on_message(step: Step, m: ms.Message, fence: int) -> None:
-    test = next((test for test in step.state.case_tests.recent if test.job and test.job.fence == fence), None)
+    test = step.state.case_tests.with_job(fence)
     if isinstance(m, ms.CallsReported):
         calls = (ENDED,) * len(m.report.intents) if test is None else _decide_calls(step, test, m.report)
         step.act(ef.Answer(m.worker, m.node, fence, m.number, Grants(calls, pace=m.pace)))

@@ -24,7 +24,7 @@ def summary_of(state: RunState, proposal: str) -> CasesSummary | None:
 
 def why_outdated(state: RunState, test: PastCaseTest) -> str:
     """The version that its own proposal has made does not outdate a test."""
-    if state.proposals[test.proposal].changeset.digest != test.change:
+    if state.proposals[test.proposal].changeset.digest != test.change.digest:
         return "the proposal was revised"
     if state.version != test.version and state.versions[test.version].proposal != test.proposal:
         return f"the queue has moved on to v{state.version}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from hashlib import sha256
 from itertools import chain, islice
@@ -18,10 +18,11 @@ from ..proposals import signatures
 from ..queues.table import queue_of
 from ..state import RunState
 from ..step import Step
+from ..steps.passes import short_digest
 from ..trials.trials import refusal_to_try
 from .jobs import end_job, stop_needless
 from .results import test_of, why_outdated
-from .state import PastCaseTest
+from .state import PastCase, PastCaseTest
 
 MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a dearer one
 
@@ -36,10 +37,8 @@ def start_test(step: Step, m: ms.TryOut) -> None:
     if refused := refusal_to_try(state, m, step.at) or signatures.refused(state, m, step.at):
         return step.reply(refused)
     stop_needless(step)
-    test = test_of(step.state, m.proposal)
-    if test is not None and why_outdated(state, test):
-        test = None
-    roles = choose_cases(state, m.cases, () if test is None else test.cases)
+    test = _valid_test(state, m.proposal)
+    roles = choose_cases(state, m.proposal, m.cases)
     if not roles:
         text = f"queue {state.run} has no past case to test {m.proposal} on"
         return step.reply(Refused(text, rule="nothing-to-try", fix="test it when some cases are done, with cases=30"))
@@ -55,28 +54,52 @@ def start_test(step: Step, m: ms.TryOut) -> None:
     return step.reply(True)
 
 
-def choose_cases(state: RunState, count: int, known: Iterable[str] = ()) -> dict[str, CaseRole]:
-    """Return the rated cases and the `known` ones, and draw others until `count` are unrated.
+def _valid_test(state: RunState, proposal: str) -> PastCaseTest | None:
+    test = test_of(state, proposal)
+    return None if test is None or why_outdated(state, test) else test
 
-    Each version has its own random order, so that its tests can share the runs of the current side."""
+
+def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRole]:
+    """Return the rated cases, those that a test has already, and others until `count` are unrated.
+
+    Whoever revises a proposal has read its test. So those cases are drawn last, except for the ones that it broke."""
     queue = queue_of(state)
-    roles: dict[str, CaseRole] = {}
-    drawn = [key for key in known if key not in roles]
-    taken = {*roles, *drawn}
-    seed = state.versions[-1].at
-    keys = sorted(chain.from_iterable(queue.arrivals), key=lambda key: sha256(ascii((seed, key)).encode()).digest())
-    others = (key for key in keys if key not in taken and _was_handled(queue.case(key)))
-    drawn += islice(others, min(max(0, count - len(drawn)), queue.total))
-    roles.update(dict.fromkeys(drawn, "drawn"))
+    roles: dict[str, CaseRole] = {key: rating.value for key, rating in queue.ratings.items()}
+    earlier = list(_cases_of_earlier_revisions(state, proposal))
+    shown = {case.key for case in earlier}
+    known = {case.key for case in earlier if tally_case(case.compared()).status == "broken"}
+    if (test := _valid_test(state, proposal)) is not None:
+        known.update(test.cases)
+    unrated = sorted(known - roles.keys())
+    keys = sorted(_shuffled_keys(state), key=shown.__contains__)
+    others = (key for key in keys if key not in roles and key not in known and _was_handled(queue.case(key)))
+    unrated += islice(others, min(max(0, count - len(unrated)), queue.total))
+    for key in unrated:
+        roles[key] = "shown" if key in shown else "drawn"
     return roles
 
 
 def cases_to_run(state: RunState, count: int, test: PastCaseTest | None) -> dict[str, CaseRole]:
     """Return those of the chosen cases for which a test has no result that still holds."""
-    if test is None or why_outdated(state, test):
-        return choose_cases(state, count)
-    roles = choose_cases(state, count, test.cases)
+    proposal = "" if test is None else test.proposal
+    test = _valid_test(state, proposal)
+    roles = choose_cases(state, proposal, count)
     return {key: role for key, role in roles.items() if _has_to_run(test, key, _criteria_of(state, key))}
+
+
+def _shuffled_keys(state: RunState) -> list[str]:
+    """Each version has one random order, so that its tests can share the runs of the current side."""
+    seed = state.versions[-1].at
+    keys = chain.from_iterable(queue_of(state).arrivals)
+    return sorted(keys, key=lambda key: sha256(ascii((seed, key)).encode()).digest())
+
+
+def _cases_of_earlier_revisions(state: RunState, id_: str) -> Iterator[PastCase]:
+    proposal = state.proposals.get(id_)
+    while proposal is not None and (earlier := state.proposals.get(proposal.in_reply_to or "")) is not None:
+        if (test := test_of(state, earlier.id)) is not None:
+            yield from test.cases.values()
+        proposal = earlier
 
 
 def _was_handled(case: CaseRecord | None) -> bool:
@@ -85,7 +108,10 @@ def _was_handled(case: CaseRecord | None) -> bool:
 
 
 def _criteria_of(state: RunState, key: str) -> str:
-    return ""
+    queue = queue_of(state)
+    rating = queue.ratings.get(key)
+    expected = rating and (rating.value, rating.expect_json)
+    return short_digest(expected, [(column.test.name, column.test.digest) for column in queue.tests])
 
 
 def _has_to_run(test: PastCaseTest | None, key: str, criteria: str) -> bool:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
+from ...dag.changeset import Changeset
 from ...runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
 from ...runs.model_calls import FREE
 from ...runs.value import Kept
@@ -87,7 +88,6 @@ class PastCaseTest(NamedTuple):
 
     Attributes:
         number: Unique in its run.
-        change: The digest of the proposal's change.
         earlier_looks: How often a test against this version was started or extended before.
         limit: The most that `paid` may come to.
         shared: The results of the shared nodes that the proposal changes; None for one that was skipped.
@@ -97,7 +97,7 @@ class PastCaseTest(NamedTuple):
     number: int
     proposal: str
     version: int
-    change: bytes
+    change: Changeset
     by: str = ""
     earlier_looks: int = 0
     limit: Fraction = FREE
@@ -122,6 +122,9 @@ class PastCaseTests(NamedTuple):
 
     def of(self, proposal: str) -> PastCaseTest | None:
         return next((test for test in reversed(self.recent) if test.proposal == proposal), None)
+
+    def with_job(self, fence: int) -> PastCaseTest | None:
+        return next((test for test in self.recent if test.job is not None and test.job.fence == fence), None)
 
     def latest(self, proposal: str) -> PastCaseTest:
         test = self.of(proposal)

@@ -14,6 +14,7 @@ from ...base.codec import decode, encode, named_fields, register
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...base.persistent.packed import PackedMap, pack
+from ...base.serial import dumps
 from ...runs.cases import CaseRecord
 from ...runs.value import Kept
 from .. import events as ev
@@ -45,6 +46,12 @@ class WholeCase(NamedTuple):
 # Pages outlive releases, so the fields of these classes keep their names.
 named_fields(CaseRecord, CallEntry, RecordedAnswer, ScopeRecord, PassProgress)
 register(Overlay, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: Overlay(dict(decode(d["v"]))))
+
+PageEntry = dict[str, str]
+
+
+def page_entry(case: WholeCase) -> PageEntry:
+    return {name: dumps(part).decode() for name, part in case._asdict().items()}
 
 
 def gather_case(state: RunState, key: str) -> WholeCase:

@@ -100,6 +100,8 @@ def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
         return AlreadyDecided(text, rule="decided", fix="propose it again")
     if m.seen and m.seen != proposal.seen:
         return signatures.moved_on(proposal, "try it")
+    if m.cases is not None and m.by == state.owner:  # or nobody could start the test that several voters wait for
+        return None
     yes = {**proposal.cast(), m.by: Ballot(Choice.APPROVE, voter=m.by, at=at, via=m.via)}
     votes = seat.role is not Role.OBSERVER and any(voter.id == m.by for voter in proposal.electorate.seats)
     if not votes or opinion_of(state.policy, yes, proposal.electorate, at).verdict is not Verdict.YES:

@@ -1,0 +1,62 @@
+"""Reads what the job of a test needs of its cases. A worker unpickles these values, so they must be signed."""
+
+from __future__ import annotations
+
+from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.base.frozen import FrozenDict
+from ...core.dag.dag import Dag
+from ...core.machine.case_tests.jobs import proposed_state
+from ...core.machine.case_tests.playback import UNREADABLE
+from ...core.machine.case_tests.state import PastCase
+from ...core.machine.queues.archive import WholeCase
+from ...core.machine.queues.table import queue_of
+from ...core.machine.state import RunState
+from ...core.runs.attempt import Task
+from ...worker.queues.dry_case import CaseRecording
+from ...worker.queues.finished import tools_in
+from ..artifacts.pins import blobs_of, codes_of
+from ..artifacts.shipping import Shipping
+from ..publish.past_cases import whole_case
+
+
+def with_recordings(task: Task, state: RunState, shipping: Shipping) -> Task:
+    """This blocks."""
+    test = state.case_tests.with_job(task.fence)
+    if test is None or test.job is None:  # it has ended in the step that submitted it
+        return task
+    then = proposed_state(state, test) if task.proposed_in else state
+    recordings = []
+    for key in test.job.keys:
+        try:
+            recordings.append(_recording_of(state, test.cases[key], (then or state).dag, shipping))
+        except (HexdagError, OSError) as error:
+            recordings.append(CaseRecording.missing(key, f"{UNREADABLE}: {error}"))
+    return task._replace(recordings=tuple(recordings))
+
+
+def _recording_of(state: RunState, case: PastCase, dag: Dag, shipping: Shipping) -> CaseRecording:
+    queue = queue_of(state)
+    past = whole_case(state, case.key, shipping.read)
+    _check_values(past, shipping)
+    questions = filter(None, (state.questions.get(step.request) for step in past.steps))
+    tests = (column.test for column in queue.tests)
+    return CaseRecording(
+        past,
+        FrozenDict({question.id: question for question in questions}),
+        case.parting,
+        finds_parting=not (case.proposed or case.current),
+        tools=tools_in(codes_of(blobs_of(state.versions[past.row.version - 1].dag), shipping.code)),
+        rating=queue.ratings.get(case.key),
+        tests=tuple((test.name, shipping.key.code_digest(test.code), shipping.code(test.code)) for test in tests),
+        declared=FrozenDict({name: spec.cost for name, spec in dag.nodes.items()}),
+        max_price=None if state.budget is None else state.budget.item,
+    )
+
+
+def _check_values(case: WholeCase, shipping: Shipping) -> None:
+    values = [case.row.value, *(result.value for result in case.row.results.values())]
+    values += [step.outcome.value for step in case.steps if step.outcome is not None]
+    for kept in filter(None, values):
+        shipping.key.check_value(kept, f"a value of case {case.row.key!r}")
+        if not shipping.renew(kept):
+            raise StoreUnavailable(f"the store lacks the blob {kept.sha256[:12]}")

@@ -1,0 +1,79 @@
+"""Reads the runs of a case in the test of a proposal."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from itertools import zip_longest
+from typing import TYPE_CHECKING
+
+from ...core.dag.conflict import Conflict
+from ...core.machine.case_tests.results import test_of
+from ...core.machine.case_tests.state import PastCaseTest
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.machine.queues.archive import with_only
+from ...core.machine.state import RunState
+from ...core.runs.case_runs import CaseSide
+from ...core.runs.cases import CaseRecord
+from ...core.runs.dry_run import DryRun
+from ...core.runs.run import NodeRecord
+from ...worker.maps.identity import ContentIds
+from .cases import Case
+from .latest_passes import entries_in
+from .past_cases import read_case
+
+if TYPE_CHECKING:
+    from .run_view import RunView
+
+
+def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:
+    """Return one run of a case; None if it has not ended. Its `view` has its steps and its conversations.
+
+    Raises:
+        StoreUnavailable: If its record cannot be read.
+    """
+    test = test_of(view.state, proposal)
+    if test is None or key not in test.cases or run >= len(runs := test.cases[key].runs(side)):
+        return None
+    if (stored := runs[run]).page is None:
+        return None
+    state = _state_of_side(view.state, test, side)
+    case = read_case(CaseRecord(key, 0, None, "", page=stored.page), partial(view._read, f"case {key}", 0))
+    signed = {stage: replace(case.row.results[stage], value=kept) for stage, kept in stored.pickles.items()}
+    case = case._replace(
+        row=case.row._replace(version=state.version, results=case.row.results.updated(signed)),
+        steps=tuple(replace(step, version=state.version) for step in case.steps),
+        calls=tuple(call._replace(version=state.version) for call in case.calls),
+    )
+    return Case(view.in_state(with_only(state, case)), case.row)
+
+
+def _state_of_side(state: RunState, test: PastCaseTest, side: CaseSide) -> RunState:
+    versions = state.versions[: test.version]
+    dag = versions[-1].dag
+    if side == "proposed" and not isinstance(change := test.change.rebase(dag), Conflict):
+        dag = dag.apply(change)
+        versions = (*versions, versions[-1]._replace(number=test.version + 1, dag=dag))
+    nodes = state.nodes.update({name: NodeRecord() for name in dag.nodes if name not in state.nodes})
+    return state._replace(versions=versions, dag=dag, nodes=nodes, dry_run=DryRun())
+
+
+def parting_step(current: Case, proposed: Case) -> tuple[str, int] | None:
+    """Return the stage and the index of the first step in which two runs differ; None if all steps are the same."""
+    for stage in dict.fromkeys((*proposed.stages, *current.stages)):
+        for index, (old, new) in enumerate(zip_longest(_marks_of(current, stage), _marks_of(proposed, stage))):
+            if old != new:
+                return stage, index
+    return None
+
+
+def _marks_of(case: Case, stage: str) -> list[object]:
+    """Two replays of one answer have the same text. Fresh answers always differ, if only in the ids of their calls."""
+    state = case.view.state
+    marks: list[object] = []
+    for entry in entries_in(state, state.steps.scope(stage, ContentIds().of(case.key))):
+        if isinstance(entry, CallEntry):
+            marks.append(entry.receipt.text or entry.receipt.id)
+        else:
+            marks.append((entry.intent.digest, entry.intent.ask, entry.outcome and entry.outcome.value))
+    return marks

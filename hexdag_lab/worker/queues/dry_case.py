@@ -1,0 +1,172 @@
+"""`DryCase`: one run of a past case in a test, from its lease to its grade and its stored record."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+from functools import partial
+from typing import NamedTuple
+
+from ...core.base.errors import NotAllowed
+from ...core.base.frozen import FrozenDict
+from ...core.base.serial import dumps
+from ...core.base.wording import dollars, shortened
+from ...core.machine.case_tests.playback import Playback
+from ...core.machine.case_tests.state import Parting, StoredRun
+from ...core.machine.queues.archive import WholeCase, page_entry
+from ...core.machine.steps.record import StepEntry
+from ...core.runs.attempt import Task
+from ...core.runs.case_runs import CaseRun
+from ...core.runs.cases import CaseRecord, StageEnd
+from ...core.runs.model_calls import FREE, CallGrant, CallIntent, CallSettings
+from ...core.runs.question import Question
+from ...core.runs.ratings import Rating
+from ...core.runs.run import Failure
+from ...core.runs.value import DATA_CODECS, Kept
+from ...pickling.ship import unpack
+from ..failures import failure_of
+from ..reporter.attempt_calls import LabLink
+from ..results import stored, values
+from ..services import Services
+from ..steps.stand_ins import GIVE_STAND_IN
+from .finished import FinishedCase, calls_in, tools_in
+from .grading import GradingContext, grade
+from .stage import HAS_EFFECTS
+
+MAX_REASON = 500  #: characters
+MAX_ACTION_BYTES = 30_000  #: of one run, so that every store takes its event
+
+
+class CaseRecording(NamedTuple):
+    """What a job is told about one case.
+
+    Attributes:
+        tools: The marked tools of the version that has handled it.
+        tests: The name, the digest and the code of each of the queue's tests.
+        declared: The `cost=` of each stage.
+        max_price: The queue's budget for one case.
+        why_not: Why it cannot run.
+    """
+
+    past: WholeCase
+    questions: FrozenDict[Question] = FrozenDict()
+    planned: Parting = Parting()
+    finds_parting: bool = False
+    tools: frozenset[str] = frozenset()
+    rating: Rating | None = None
+    tests: tuple[tuple[str, str, bytes], ...] = ()
+    declared: FrozenDict[Fraction] = FrozenDict()
+    max_price: Fraction | None = None
+    why_not: str = ""
+
+    @classmethod
+    def missing(cls, key: str, why_not: str) -> CaseRecording:
+        return cls(WholeCase(CaseRecord(key, 0, None, ""), (), (), FrozenDict(), ()), why_not=why_not)
+
+
+NO_RECORDING = CaseRecording.missing("", "")
+
+
+class DryCase:
+    def __init__(self, recording: CaseRecording, task: Task) -> None:
+        self._recording, self._task = recording, task
+        past = recording.past
+        self.playback = Playback(past, recording.questions, recording.planned, finds_parting=recording.finds_parting)
+        self.playback.give_up(recording.why_not)
+        self.row = CaseRecord(past.row.key, past.row.number, past.row.value, past.row.digest, "running", leases=1)
+        if recording.why_not:
+            self.row = self.row._replace(state="cancelled")
+
+    def decide_call(self, intent: CallIntent) -> CallGrant | None:
+        grant = self.playback.decide_call(intent)
+        limit = self._recording.max_price
+        if grant is None and limit is not None and (self._price() or FREE) >= limit:
+            return CallGrant("fail", why=f"it has used up the budget of {dollars(limit)} for one case")
+        return grant
+
+    def end_stage(self, end: StageEnd) -> None:
+        failure = end.failure if end.result is None else end.result.failure
+        if failure is not None and self._is_due_to_dry_run(failure):
+            self.playback.give_up(f"{end.stage}: {failure.message}")
+        if end.result is None:
+            self.row = self.row._replace(state="failed", stage=end.stage, failure=failure)
+            return
+        self.row = self.row._replace(results=self.row.results.updated({end.stage: end.result}))
+        if len(self.row.results) == len(self._task.stages):
+            self.row = self.row._replace(state="done")
+
+    def _is_due_to_dry_run(self, failure: Failure) -> bool:
+        """A crash after a made-up result may be a real one. In doubt it counts against the proposal, never for it."""
+        if GIVE_STAND_IN in failure.message:
+            return failure.kind == NotAllowed.__name__ or not self._task.proposed_in
+        return failure == HAS_EFFECTS
+
+    def finish(self, link: LabLink, world: Services) -> StoredRun:
+        """Grade the run, and store its record. This blocks."""
+        playback = self.playback
+        case = playback.as_case(self.row)
+        try:
+            run = self._grade(case, link, world)
+            made = _store(case, run, link)
+        except Exception as error:  # loading a test runs the user's code
+            made = StoredRun(CaseRun("not_checked", f"it could not be graded: {failure_of(error)}"))
+        run = replace(made.run, price=self._price(), paid=case.row.cost, has_read_today=playback.has_read_today)
+        planned = self._recording.planned
+        return replace(made, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
+
+    def _grade(self, case: WholeCase, link: LabLink, world: Services) -> CaseRun:
+        recording, task, row = self._recording, self._task, case.row
+        if why := self.playback.why_not or self.playback.outage:
+            return CaseRun("not_checked", why)
+        if row.is_open:
+            return CaseRun("not_checked", "it was stopped before its end")
+        # An approver must not make up for a version's mistake, unless that is a part of what was rated as good.
+        is_good = recording.rating is not None and recording.rating.value == "good"
+        calls = calls_in(case.steps if is_good else map(_as_asked, case.steps))
+        source = task.stages[0].source
+        run = FinishedCase(row.key, source, row.value, row.results, calls, tools_in(task.stage_codes))
+        if row.failure is not None:
+            actions = tuple(call.for_diff() for call in run.actions)
+            return CaseRun("failed", f"{row.stage}: {row.failure}", actions=actions)
+        assert task.dry_run is not None
+        read = partial(stored.read, fetch=world.fetch)
+        context = GradingContext(read, link, task.calls or CallSettings(), task.dry_run.allow)
+        tests = {name: unpack(code, digest) for name, digest, code in recording.tests}
+        return grade(run, FinishedCase.of(recording.past, source, recording.tools), recording.rating, tests, context)
+
+    def _price(self) -> Fraction | None:
+        """As in a budget, a stage costs its calls or its `cost=`, whichever is more."""
+        answered = [call for call in self.playback.calls if not call.receipt.error]
+        if any(call.receipt.price is None for call in answered):
+            return None
+        price = FREE
+        for stage, declared in self._recording.declared.items():
+            of_calls = sum((call.receipt.price or FREE for call in answered if call.source.node == stage), FREE)
+            has_run = stage in self.row.results and self.row.results[stage].value is not None
+            price += max(of_calls, declared) if has_run else of_calls
+        return price
+
+
+def _as_asked(step: StepEntry) -> StepEntry:
+    step = replace(step, intent=replace(step.intent, correction=None))
+    return replace(step, state="done") if step.state == "rejected" else step
+
+
+def _store(case: WholeCase, run: CaseRun, link: LabLink) -> StoredRun:
+    """A blob is kept for as long as a journal names it, so the event lists those that the page needs."""
+
+    def as_blob(kept: Kept) -> Kept:
+        return kept if kept.inline is None else stored.as_blob(kept, lambda data: link.store(data).sha256)
+
+    results = {stage: result.value for stage, result in case.row.results.items() if result.value is not None}
+    pickles = {stage: as_blob(kept) for stage, kept in results.items() if kept.codec not in DATA_CODECS}
+    used = [*results.values(), *(call.receipt.text.batch for call in case.calls if call.receipt.text is not None)]
+    used += [step.outcome.value for step in case.steps if step.outcome is not None and step.outcome.value is not None]
+    page = as_blob(values.compress(values.encode({case.row.key: page_entry(case)})))
+    return StoredRun(run, page, tuple(kept for kept in dict.fromkeys(used) if kept.blobs), FrozenDict(pickles))
+
+
+def _cut(run: CaseRun) -> CaseRun:
+    if len(dumps(run.actions)) > MAX_ACTION_BYTES:
+        run = replace(run, actions=tuple(call._replace(arguments={}, is_whole=False) for call in run.actions))
+    return replace(run, why=shortened(run.why, MAX_REASON))

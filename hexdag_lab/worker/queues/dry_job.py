@@ -1,0 +1,120 @@
+"""`DryJob` stands between a task of a test and the lab. It leases the cases and answers their steps itself."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from contextvars import copy_context
+from functools import partial
+
+from ...core.machine import events as ev
+from ...core.machine import messages as ms
+from ...core.machine.model_calls.evolve_calls import receipt_of
+from ...core.runs.attempt import Task
+from ...core.runs.cases import CaseLeases, WalkerReport
+from ...core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
+from ...core.runs.run import Failure
+from ...core.runs.steps import StepGrant, StepIntent, StepPlace, Wake
+from ..context import Note, Notes, Say
+from ..execute import AttemptOutcome
+from ..reporter.attempt_calls import LabLink
+from ..services import Services
+from ..steps.dry_guards import guarding
+from .dry_case import NO_RECORDING, DryCase
+
+
+class DryJob:
+    def __init__(self, task: Task, say: Say, world: Services) -> None:
+        self._task, self._tell_lab, self._world = task, say, world
+        self._cases = {recording.past.row.key: DryCase(recording, task) for recording in task.recordings}
+        self._outside = DryCase(NO_RECORDING, task)  # a shared node, or code that is being loaded
+        self._owners: dict[str, DryCase] = {}  # by the id of a step or a call
+        self._unleased = list(self._cases)
+        self._running = set(self._cases)
+        self._unreported = set(self._cases)
+        self._context = copy_context()
+
+    def run(self, attempt: Callable[[Say, Services], AttemptOutcome]) -> AttemptOutcome:
+        with guarding(self._task):
+            return attempt(self._say, self._world._replace(wrap_link=self._wrap, is_outdated=lambda: False))
+
+    def _wrap(self, link: LabLink) -> LabLink:
+        self._link = link
+        return link._replace(report=self._report)
+
+    def _say(self, message: object) -> None:
+        """Output and proposals would look like those of real cases."""
+        playback = self._outside.playback
+        if isinstance(message, ms.Called):
+            self._report(CallReport(receipts=(receipt_of(ev.AgentCalled(0, 0.0, message.agent, message.call)),)))
+        elif isinstance(message, ms.Succeeded) and (why := playback.why_not or playback.outage):
+            self._tell_lab(ms.Failed(message.at, message.node, message.fence, 0.0, Failure("NotChecked", why)))
+        elif not isinstance(message, Note | Notes | ms.Propose):
+            self._tell_lab(message)
+
+    def _report(self, report: CallReport) -> Grants | None:
+        for end in report.steps.ends:
+            self._owners[end.id].playback.end_step(end)
+        for receipt in report.receipts:
+            self._end_call(receipt)
+        calls = {intent.id: self._case_of(intent.id, intent.place).decide_call(intent) for intent in report.intents}
+        fresh = tuple(intent for intent in report.intents if calls[intent.id] is None)
+        if (grants := self._ask_for_money(report, fresh)) is None:
+            return None
+        of_lab = iter(grants.calls)
+        grants = grants._replace(
+            calls=tuple(calls[intent.id] or self._follow(intent, next(of_lab)) for intent in report.intents),
+            steps=tuple(map(self._decide_step, report.steps.intents)),
+        )
+        if report.of_cases is not None:
+            return grants._replace(items=self._decide_cases(report.of_cases) or 0)
+        return grants if report.of_map is None else grants._replace(items=report.of_map.items.full_answer)
+
+    def _case_of(self, id_: str, place: StepPlace | None) -> DryCase:
+        case = self._cases[place.item] if place is not None and place.stage else self._outside
+        return self._owners.setdefault(id_, case)
+
+    def _end_call(self, receipt: CallReceipt) -> None:
+        if (case := self._owners.pop(receipt.id, None)) is not None:
+            case.playback.end_call(receipt, time.time())
+
+    def _ask_for_money(self, report: CallReport, fresh: tuple[CallIntent, ...]) -> Grants | None:
+        paid = tuple(receipt for receipt in report.receipts if not receipt.replayed)
+        news = CallReport(fresh, paid, report.unsent, pace=report.pace)
+        return Grants() if news == CallReport() else self._link.report(news)
+
+    def _follow(self, intent: CallIntent, grant: CallGrant) -> CallGrant:
+        if grant.kind == "refuse":
+            self._owners[intent.id].playback.give_up(grant.why)
+        return grant
+
+    def _decide_step(self, intent: StepIntent) -> StepGrant:
+        return self._case_of(intent.id, intent.place).playback.decide_step(intent, time.time())
+
+    def _decide_cases(self, report: WalkerReport) -> CaseLeases | None:
+        """Return None when the walker has to end."""
+        for end in report.ends:
+            self._cases[end.key].end_stage(end)
+        over = [key for key in self._running if key in report.returned or not self._cases[key].row.is_open]
+        for key in over:
+            self._running.remove(key)
+            # Tests may take long, and the other cases need this thread for their steps.
+            finish = partial(self._context.copy().run, self._finish, key)
+            threading.Thread(target=finish, name="hexdag-grading", daemon=True).start()
+        if not self._unreported:
+            return None
+        new = tuple(self._cases[key].row for key in self._unleased if key in self._running)
+        self._unleased = []
+        return CaseLeases(new, tuple(key for key in report.held if key not in self._running))
+
+    def _finish(self, key: str) -> None:
+        task, world = self._task, self._world
+        try:
+            stored = self._cases[key].finish(self._link, world)
+            if world.withdrawal is None or not world.withdrawal.is_requested:
+                self._tell_lab(ms.CaseRunEnded(time.time(), task.node, task.fence, key, stored))
+        finally:
+            self._unreported.remove(key)
+            if world.answers is not None and (wake := world.answers.listeners.get(task.id)) is not None:
+                wake(Wake(has_resumed=True))
