@@ -44,6 +44,7 @@ ACTED = (
     ev.ResultsPruned,
     ev.CasesAdded,
     ev.CaseEnded,
+    ev.CaseRated,
 )
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
@@ -187,7 +188,7 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
-        elif verb in ("add", "case", "cases", "test", "/api/test"):
+        elif verb in ("add", "case", "cases", "test", "/api/test", "rate", "/api/rate", "/api/cases"):
             run = busy_queue(lab, verb)
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
@@ -274,6 +275,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "choose": [{"draft": "next", "choice": 0}],
 }
 OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER], "/api/test": [{"proposal": "r/p1"}]}
+OVER_HTTP["/api/rate"] = [{"queue": "r", "key": "T0", "rating": "bad"}]
 OVER_MCP: dict[str, list[Any]] = {
     "node": [("fit",)],
     "why": [("fit",)],
@@ -331,6 +333,7 @@ IN_A_TERMINAL = {
     "answer": ["r/ok.1 yes"],
     "add": ["r new.csv --key id"],
     "cases": ["r --cancel T1"],
+    "rate": ["r T0 bad"],
     "finish": ["r"],
     "prune": ["r --keep 1"],
     "delete": ["r"],
@@ -367,7 +370,8 @@ def over_http(lab: hx.Lab, caller: str | None, name: str, arguments: Any) -> str
         server.add_sockets([listening])
         post = {"method": "POST", "body": json.dumps(arguments)} if arguments else {}
         headers = {"Authorization": f"Bearer of-{caller}"} if caller else {}
-        answer = await client.fetch(f"http://127.0.0.1:{port}{name}", raise_error=False, headers=headers, **post)
+        query = "?queue=r" if name == "/api/cases" else ""
+        answer = await client.fetch(f"http://127.0.0.1:{port}{name}{query}", raise_error=False, headers=headers, **post)
         client.close()
         server.stop()
         await server.close_all_connections()

@@ -99,6 +99,7 @@ class Queue(Run):
         expect: Mapping[str, Any] | None = None,
         *,
         by: Agent | str | None = None,
+        via: str = "",
     ) -> None:
         """Say whether a case went well. This replaces its earlier rating, and proposals are tested against it.
 
@@ -109,6 +110,7 @@ class Queue(Run):
             expect: What a "bad" case should have done. A tool's name takes None for no call, some arguments of a
                 call, or a list with those of all its calls. A stage's name takes its result, or some fields of that.
             by: A person. Defaults to the lab's owner.
+            via: How it was submitted, for the audit.
 
         Raises:
             SchemaError: If the case is unknown, or a tool, a stage or a field in `expect`.
@@ -118,7 +120,7 @@ class Queue(Run):
             >>> desk.rate("T2", "bad", note="used for months", expect={"refund": None})
         """
         who = name_of(by or self._connection.owner)
-        rate(self._connection, self.view, key, rating, note=note, expect=expect, by=who)
+        rate(self._connection, self.view, key, rating, note=note, expect=expect, by=who, via=via)
 
     @property
     def ratings(self) -> dict[str, Rating]:

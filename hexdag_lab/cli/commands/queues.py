@@ -1,8 +1,9 @@
-"""The commands of a queue: `add` reads cases from a file, and `cases` lists, shows, retries or cancels them."""
+"""The commands of a queue: `add` reads cases from a file, `cases` lists or changes them, and `rate` rates one."""
 
 from __future__ import annotations
 
 import argparse
+import json
 import shlex
 import sys
 import warnings
@@ -11,13 +12,16 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dollars, first_few
+from ...core.machine.queues.table import queue_of
+from ...core.runs.ratings import FAILED, PASSED
 from ...lab import Lab, Queue
-from ...runtime.publish.cases import STATES, Case
+from ...runtime.publish.cases import REVIEW_FILTERS, STATES, Case
 from ...runtime.publish.run_view import step_reader
 from ..case_files import check_spelling, read_cases
 from ..parser import Commands, screen, watched
 from .items import MAX_LINES, print_field
 
+EXPECT = """'{"refund": null}'"""
 QUEUE = "the name of a queue; `hexdag-lab runs` lists them"
 
 
@@ -34,13 +38,20 @@ def add(commands: Commands) -> None:
     cases = commands.add("cases", _cases, "list the cases of a queue; show, retry or cancel some")
     cases.add_argument("queue", help=QUEUE)
     cases.add_argument("--search", default="", metavar="TEXT", help="only those with this text in a value or an error")
-    cases.add_argument("--state", choices=(*STATES, "flagged"), default="", help="only those in this state")
+    text = "only those in this state, with this rating, or that fail a test"
+    cases.add_argument("--state", choices=(*STATES, "flagged", *REVIEW_FILTERS), default="", help=text)
     task = cases.add_mutually_exclusive_group()
     task.add_argument("--all", action="store_true", help="list all, and not only the newest")
     task.add_argument("--show", metavar="KEY", help="show this case in full")
     task.add_argument("--retry", nargs="*", metavar="KEY", help="run these failed cases again; default: all of them")
     task.add_argument("--cancel", nargs="+", metavar="KEY", help="end these cases, and withdraw their requests")
-    for command in (adding, cases):
+    rating = commands.add("rate", _rate, "say whether a case of a queue went well")
+    rating.add_argument("queue", help=QUEUE)
+    rating.add_argument("key", help="the key of the case")
+    rating.add_argument("rating", choices=("good", "bad", "none"), help="none removes its rating")
+    rating.add_argument("--note", default="", help="why")
+    rating.add_argument("--expect", metavar="JSON", help=f"what a bad case should have done, as in {EXPECT}")
+    for command in (adding, cases, rating):
         command.add_argument("--by", default=None, help="who changes the queue; default: your login name")
 
 
@@ -85,6 +96,17 @@ def _cases(options: argparse.Namespace) -> None:
         print_summary(lab, queue)
 
 
+def _rate(options: argparse.Namespace) -> None:
+    try:
+        expect = json.loads(options.expect or "null")
+    except ValueError as error:
+        raise ValueError(f"--expect takes JSON, as in {EXPECT}: {error}") from None
+    with watched(options.store) as lab:
+        rating = None if options.rating == "none" else options.rating
+        _open(lab, options).rate(options.key, rating, options.note, expect, by=options.by, via="cli")
+    print(safe_line(f"case {options.key} is {f'rated {rating}' if rating else 'not rated'}"))
+
+
 def print_outcome(verb: str, keys: object) -> None:
     assert isinstance(keys, list)
     print(safe_line(f"{verb} {first_few(keys, 5) or 'no case'}"))
@@ -92,6 +114,14 @@ def print_outcome(verb: str, keys: object) -> None:
 
 def print_summary(lab: Lab, queue: Queue) -> None:
     print(f"queue {queue.id} runs v{queue.state.version}, and has {queue.cases}")
+    counts = queue.cases.review_counts
+    if counts["rated"]:
+        print(f"rated: {counts['good']:,} good, {counts['bad']:,} bad")
+    for column in queue_of(queue.state).tests:
+        passed = column.marks.count(PASSED)
+        failed = column.marks.count(FAILED)
+        others = queue.cases.counts.get("done", 0) - passed - failed
+        print(safe_line(f"test {column.label}: {passed:,} passed, {failed:,} failed, {others:,} not checked"))
     if queue.status != "RUNNING":
         print(f"it is {queue.status}")
     elif not any(row.id == queue.id and row.led for row in lab.runs()):
@@ -119,8 +149,14 @@ def _print_list(queue: Queue, options: argparse.Namespace) -> None:
 
 
 def _state(case: Case) -> str:
-    text = f"{case.state} in {case.stage}" if case.stage else case.state
-    return f"{text}, flagged" if case.is_flagged else text
+    parts = [f"{case.state} in {case.stage}" if case.stage else case.state]
+    if case.is_flagged:
+        parts.append("flagged")
+    if case.rating is not None:
+        parts.append(case.rating.value)
+    if False in case.tests.values():
+        parts.append("fails a test")
+    return ", ".join(parts)
 
 
 def _print_case(queue: Queue, case: Case) -> None:
@@ -133,6 +169,12 @@ def _print_case(queue: Queue, case: Case) -> None:
         print_field(stage, text)
     for action in step_reader(case.view).actions(case.row.steps):
         print_field(f"action of {action.node}", str(action))
+    for name, text in case.review_cells().items():
+        if text:
+            print_field(name, text)
+    if (offered := case.offered_rating) is not None:
+        command = ["hexdag-lab", "rate", queue.id, case.key, "bad", f"--note={offered.note}", "--expect"]
+        print(safe_line(f"`{shlex.join([*command, offered.expect_json])}` rates it as its calls were decided"))
     if case.error:
         print_field("error", f"{case.error}\n{case.trace}".rstrip())
     print(safe_line(f"`{shlex.join(['hexdag-lab', 'steps', queue.id, '--item', case.key])}` shows its steps"))

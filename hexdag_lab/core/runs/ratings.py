@@ -84,6 +84,10 @@ class CheckColumn(NamedTuple):
     is_judge: bool = False
 
     @property
+    def label(self) -> str:
+        return f"{self.test.name} (judge)" if self.is_judge else self.test.name
+
+    @property
     def tested(self) -> int:
         return len(self.marks) - self.marks.count(UNTESTED)
 

@@ -13,6 +13,7 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief
 from ...core.dag.node import NodeSpec
 from ...core.machine import messages as ms
+from ...core.machine.queues.ratings import may_rate
 from ...core.machine.queues.table import graph_of
 from ...core.runs.ratings import Rating
 from ...pickling.comparison import marked_tools
@@ -46,7 +47,9 @@ def rate(
     wanted = _plain_expect(expect)
     if value is None and (note or wanted):
         raise SchemaError('None removes a rating; to keep a note or expect, rate the case "good" or "bad"')
-    stages = tuple(name for name, part in wanted.items() if _kind_of(connection, case, name, part) == "stage")
+    stages: tuple[str, ...] = ()
+    if may_rate(view.state, by):  # the leader refuses anybody else, who must not learn of fields from an error
+        stages = tuple(name for name, part in wanted.items() if _kind_of(connection, case, name, part) == "stage")
     rating = value and Rating(value, note, json.dumps(wanted, ensure_ascii=False) if wanted else "", stages)
     send(connection, view.id, [ms.RateCase(time.time(), by, case.key, rating, via)])
 

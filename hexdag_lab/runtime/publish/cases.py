@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from .run_view import RunView
 
 STATES: tuple[CaseState, ...] = get_args(CaseState)
-REVIEW_FILTERS = ("good", "bad", "unrated", "fails_test")
+REVIEW_FILTERS = ("good", "bad", "rated", "unrated", "fails_test")
 MAX_SHOWN = 200_000  #: bytes of a value that screens read
 _WORD = re.compile(rb"[a-z0-9]+")
 
@@ -272,15 +272,16 @@ class CaseList(Mapping[str, Case]):
         """The head of each test's column, by its name.
 
         :meta private:"""
-        return {each.test.name: each.test.name + (" (judge)" if each.is_judge else "") for each in self._queue.tests}
+        return {column.test.name: column.label for column in self._queue.tests}
 
     @property
     def review_counts(self) -> dict[str, int]:
-        """How many cases are "good" or "bad", are done but "unrated", and how many "fails_test" finds."""
+        """How many cases are "good", "bad" or "rated", are done but "unrated", and how many "fails_test" finds."""
         rated = [self[key] for key in self._queue.ratings]
         good = sum(rating.value == "good" for rating in self._queue.ratings.values())
         unrated = self._queue.count("done") - sum(case.state == "done" for case in rated)
-        return {"good": good, "bad": len(rated) - good, "unrated": unrated, "fails_test": len(self._failing())}
+        counts = {"good": good, "bad": len(rated) - good, "rated": len(rated), "unrated": unrated}
+        return counts | {"fails_test": len(self._failing())}
 
     def _failing(self) -> set[int]:
         return {number for column in self._queue.tests for number in column.numbers_with(FAILED)}
@@ -289,7 +290,7 @@ class CaseList(Mapping[str, Case]):
         """Return some `cases`, the newest first, and the `total` of those that match.
 
         Args:
-            only: A state, "flagged", "good", "bad", "unrated" or "fails_test".
+            only: A state, "flagged", "good", "bad", "rated", "unrated" or "fails_test".
             search: A text in the key, the value, a result or the error, in upper or lower case.
             start: How many of them to skip.
             size: The most that are returned.
@@ -315,8 +316,9 @@ class CaseList(Mapping[str, Case]):
         keys = map(queue.key_at, reversed(range(queue.total)))
         if only == "fails_test":
             return map(queue.key_at, sorted(self._failing(), reverse=True))
-        if only in ("good", "bad"):
-            return filter({key for key, rating in queue.ratings.items() if rating.value == only}.__contains__, keys)
+        if only in ("good", "bad", "rated"):
+            rated = {key for key, rating in queue.ratings.items() if only in (rating.value, "rated")}
+            return (key for key in keys if key in rated)
         if only == "unrated":
             return (key for key in keys if key not in queue.ratings and self[key].state == "done")
         if only == "flagged":

@@ -14,24 +14,25 @@ import secrets
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from tornado.http1connection import HTTP1Connection
 from tornado.web import RequestHandler, stream_request_body
 
-from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.base.errors import HexdagError, Refused, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ...core.machine.proposals.call_ballots import why_not_editable
 from ...core.machine.queues.case_offer import DEFAULT_CASES
 from ...core.machine.state import RunState
 from ...core.proposals.corrections import editable_arguments
 from ...core.votes.ballot import choice_of
-from ...lab import Lab
+from ...lab import Lab, Queue
 from ...lab.proposal import BallotOptions, ProposalHandle, Voted
+from ...runtime.publish.cases import Case
 from ..model.decision import decision, expired
 from ..model.questions import question_card
-from ..model.tool_calls import shown_to, step_data
+from ..model.tool_calls import is_person, shown_to, step_data
 from ..session.expired import Renewals
 from ..session.user_session import check_readable
 
@@ -47,6 +48,7 @@ def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
+    handlers |= {"/api/cases": _Cases, "/api/rate": _Rate}
     return [(path, handler, given) for path, handler in handlers.items()]
 
 
@@ -249,6 +251,64 @@ class _StartTest(_JsonHandler):
         if not estimate:
             handle.test(cases, by=self.agent, via=VIA, seen=seen)
         return offer._asdict()
+
+
+class _QueueHandler(_JsonHandler):
+    def open_queue(self, name: str) -> Queue:
+        queue = self.lab.open_run(name)
+        if not isinstance(queue, Queue):
+            raise Refused(f"{name} is a run, not a queue", rule="queue", fix="name one that lab.queue has made")
+        return queue
+
+    def case_data(self, case: Case) -> dict[str, Any]:
+        data = {"key": case.key, "state": case.state, "version": case.version, "tests": case.tests}
+        if (rating := case.rating) is None:
+            return {**data, "rating": None}
+        # A note may quote the case, which a program may not be allowed to read.
+        cells = case.review_cells() if is_person(case._view.state, self.agent) else {}
+        said = {"note": cells.get("note", ""), "expect": json.loads(cells.get("expect") or "{}")}
+        return {**data, "rating": {"value": rating.value, "by": rating.by, **said}}
+
+    async def answer_with(self, work: Callable[[], dict[str, Any]], example: str) -> None:
+        try:
+            self.tell(**await asyncio.to_thread(work))
+        except StoreUnavailable as error:
+            self.refuse(503, str(error), "try again once the store answers")
+        except HexdagError as error:
+            self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
+        except KeyError as error:
+            self.refuse(400, f"the request lacks {error}", example)
+        except (ValueError, TypeError, RecursionError) as error:
+            self.refuse(400, f"the request is not valid ({error})", example)
+
+
+class _Cases(_QueueHandler):
+    async def get(self) -> None:
+        """List 50 cases of `?queue=NAME`, the newest first, with their ratings and tests. `&start=50` skips some, and
+        `&only=` takes a state, `good`, `bad`, `unrated` or `fails_test`.
+
+        gives   `cases`, `total`"""
+        await self.answer_with(self._list, "/api/cases?queue=desk&only=bad&start=0")
+
+    def _list(self) -> dict[str, Any]:
+        asked = {name: self.get_query_argument(name) for name in self.request.query_arguments}
+        page = self.open_queue(asked["queue"]).cases.page(only=asked.get("only", ""), start=int(asked.get("start", 0)))
+        return {"cases": list(map(self.case_data, page.cases)), "total": page.total}
+
+
+class _Rate(_QueueHandler):
+    async def post(self) -> None:
+        """Rate a case `"good"` or `"bad"` as the person of the token. `null` removes its rating.
+
+        takes   `queue`, `key`, `rating`, `note`, `expect`
+        gives   `case`"""
+        await self.answer_with(self._rate, '{"queue": "desk", "key": "T2", "rating": "bad", "note": "…"}')
+
+    def _rate(self) -> dict[str, Any]:
+        asked = dict(json.loads(self.body))
+        queue, key = self.open_queue(str(asked["queue"])), asked["key"]
+        queue.rate(key, asked["rating"], asked.get("note", ""), asked.get("expect"), by=self.agent, via=VIA)
+        return {"case": self.case_data(queue.cases[key])}
 
 
 def state_of(

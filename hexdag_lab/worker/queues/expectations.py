@@ -113,7 +113,7 @@ def _differences(path: str, wanted: Any, found: Any, *, may_reword: bool) -> Ite
     """Only the fields that are wanted count."""
     if isinstance(wanted, dict) and isinstance(found, dict):
         for name, inner in wanted.items():
-            if name in found or inner is None:
+            if name in found or (found and inner is None):
                 yield from _differences(f"{path}.{name}", inner, found.get(name), may_reword=may_reword)
             else:
                 yield CaseCheck(False, f"{path} has no {name}")

@@ -41,7 +41,8 @@ def _why_not_rated(state: RunState, m: ms.RateCase) -> Refused | None:
     if not may_rate(state, m.by):
         text = f"only a person who is no observer can rate a case, not {m.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")
-    case, rating = queue_of(state).case(m.key), m.rating
+    case = queue_of(state).case(m.key)
+    rating = m.rating
     if case is None or rating is None:
         return None
     if not case.leases:
@@ -86,7 +87,8 @@ def decide_judge_calls(step: Step, m: ms.ReportJudgeCalls) -> None:
     grants.record_ends(step, m.report)
     if (refused := why_unreachable(step.state)) is not None:
         return step.reply(refused)
-    limit, budget = grants.limit_of(step.state), step.state.budget
+    limit = grants.limit_of(step.state)
+    budget = step.state.budget
     if limit is not None and budget is not None and budget.cost is not None:
         limit = grants.CallLimit(limit.amount - budget.cost / 2, f"the half of {limit.name} that judges may use")
     return step.reply(Grants(tuple(grants.grant_all(step, m.report, CallSource(), limit))))
