@@ -6,9 +6,10 @@ from functools import cache
 import pytest
 
 from hexdag_lab.core.machine.decide import apply
-from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.machine.messages import CallsReported, CancelCases
 from hexdag_lab.core.machine.queues import commands, walkers
 from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.testing.crowd import OWNER
 from hexdag_lab.testing.world import WorldBroken
 from tests.depth import either
 from tests.simulation.queue_world.world import KEYS, QueueWorld
@@ -53,6 +54,24 @@ def test_a_late_copy_of_a_report_is_not_charged_again_once_its_case_is_archived(
         if all(state.queue.case(intent.item).page for intent in report.report.intents):
             after, _, _ = apply(state, report)
             assert (after.paid, len(after.ledger.open)) == (state.paid, 0)
+
+
+def test_a_lost_grant_is_repeated_although_its_case_was_cancelled_since():
+    repeats = []
+
+    def cancel_and_repeat(state, message):
+        after, events, effects = apply(state, message)
+        for id_ in set(after.steps.running).difference(state.steps.running):
+            intent = after.steps.entries[id_].intent
+            cancelled, _, _ = apply(after, CancelCases(message.at, OWNER, (intent.place.item,)))
+            _, _, asked = apply(cancelled, message)
+            (answer,) = [effect for effect in asked if getattr(effect, "number", 0) == message.number]
+            ids = [each.id for each in message.report.steps.intents]
+            repeats.append(answer.content.steps[ids.index(id_)].kind)
+        return after, events, effects
+
+    QueueWorld(3, apply=cancel_and_repeat).run()
+    assert set(repeats) == {"run"}
 
 
 def never(*_):

@@ -57,6 +57,8 @@ def _drop_abandoned(step: Step, ids: tuple[str, ...]) -> None:
 
 
 def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
+    if intent.id in step.state.steps.running:  # its grant was lost, and a refusal now would leave it running
+        return decide_step(step, intent.place.stage, intent, worker)
     case = leased_case(step.state, intent.place)
     if case is None or case.stage != intent.place.stage:
         return StepGrant("run") if intent.kind == "read_only" else REPLACED  # an action that finishes may still read
