@@ -219,6 +219,8 @@ def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
         run.wait(30)
         run.set_params("copy", {"times": 2}, by="bot")
         return run
+    run.add({"T0": "done"})
+    run.wait(30)
     run.pause()
     run.add({"T1": "waits"})
     return run
