@@ -4,6 +4,7 @@ import { html, render } from 'htm/preact';
 import { Card } from '../../../hexdag_lab/views/static/review/card.tsx';
 import baseStyle from '!../../../hexdag_lab/views/static/review/base.css?url';
 import cardStyle from '!../../../hexdag_lab/views/static/review/card.css?url';
+import testStyle from '!../../../hexdag_lab/views/static/review/case_test.css?url';
 import diffStyle from '!../../../hexdag_lab/views/static/review/diff.css?url';
 import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?url';
 import wordStyle from '!../../../hexdag_lab/views/static/text/word_diff.css?url';
@@ -62,7 +63,7 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(...[style, baseStyle, diffStyle, cardStyle, toolStyle, wordStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
+  root.append(...[style, baseStyle, diffStyle, cardStyle, testStyle, toolStyle, wordStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
   const cast = async (...ballot) => {
     try {
       const answer = await acts.vote(lab, ...ballot);

@@ -193,6 +193,7 @@ def _inbox(options: argparse.Namespace) -> None:
     from ...views.model import card_model
     from ...views.model.changed_rows import add_row_texts
     from ...views.render import terminal, terminal_calls
+    from ...views.session.card_trials import trial_lines
     from ...views.session.expired import Renewals
     from ...views.session.inbox import inbox_groups
 
@@ -221,6 +222,8 @@ def _inbox(options: argparse.Namespace) -> None:
             run = lab.open_run(run_of(proposal.id))
             state = run.view.state
             terminal.print_card(console, state, add_row_texts(run, state.proposals[proposal.id]), lab.owner.id)
+            for line in trial_lines(run.view, proposal.id, lab.owner.id):
+                console.print(line, soft_wrap=True)
             if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id, mark="│ "):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)

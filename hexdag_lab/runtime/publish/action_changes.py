@@ -42,11 +42,14 @@ class ComparedItem(NamedTuple):
 
 
 class ActionChanges:
-    """Nothing is read until it is asked for. An item that only one side has adds or drops its actions."""
+    """Nothing is read until it is asked for. An item that only one side has adds or drops its actions.
 
-    def __init__(self, before: VersionActions, after: VersionActions) -> None:
+    If the later side `is_sample`, the items that it lacks are left out."""
+
+    def __init__(self, before: VersionActions, after: VersionActions, *, is_sample: bool = False) -> None:
         self.before, self.after, self.node = before, after, after.node
         self.is_map = before.is_map or after.is_map
+        self._is_sample = is_sample and after.is_map
 
     @cached_property
     def why_not_compared(self) -> str:
@@ -64,7 +67,8 @@ class ActionChanges:
     def _pairs(self) -> list[tuple[ItemActions, ItemActions]]:
         if self.why_not_compared:
             return []
-        return list(_pair_items(self.before.items, self.after.items))
+        pairs = _pair_items(self.before.items, self.after.items)
+        return [(old, new) for old, new in pairs if new.position is not None or not self._is_sample]
 
     @cached_property
     def items(self) -> list[ComparedItem]:

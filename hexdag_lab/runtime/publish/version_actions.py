@@ -25,7 +25,7 @@ from .run_view import RunView, reader_of, step_reader
 
 ACTION_KINDS = ("action", "planned")
 FAILED, UNFINISHED = "failed", "not finished"
-_WHY_UNKNOWN = {"done": "", "failed": FAILED, "rescued": FAILED}  #: by the state of an item
+WHY_UNKNOWN = {"done": "", "failed": FAILED, "rescued": FAILED}  #: by the state of an item
 
 
 class ItemActions(NamedTuple):
@@ -121,7 +121,7 @@ class VersionActions:
         fences = self._fences_by_item(rec, values.ids)
         items = {}
         for row, identity, key in zip(values.rows, values.identities, values.keys, strict=True):
-            item = ItemActions(why_unknown=_WHY_UNKNOWN.get(row.state, UNFINISHED))
+            item = ItemActions(why_unknown=WHY_UNKNOWN.get(row.state, UNFINISHED))
             if row.position in fences and not item.why_unknown:
                 item = self._actions_in(values.ids[row.position].scope, fences[row.position])
             items[identity] = item._replace(position=row.position, key=key)

@@ -18,6 +18,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.dag.regions import changed_regions, files_of, regions_in
 from ...core.machine.budget.limits import counts_dollars
+from ...core.machine.explain.case_report import changes_queue
 from ...core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.needed import describe_weightless_owner, needed_for
@@ -44,6 +45,7 @@ from .shown_diff import review
 MOST_CHANGES = 12  #: lines of changes on a card
 LONGEST_REASON, LONGEST_VOTE = 300, 120  #: characters of a proposal's reason, and of a ballot's, on a card
 MOST_RIVALS, MOST_REMARKS = 5, 8  #: on a card; the full text has all remarks
+NEW_CASES = "cases that have not begun"
 #: short names of passed checks on a card; a failed check shows its whole message
 PASSED = {
     "acyclic": "acyclic",
@@ -61,6 +63,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
     deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
     estimated &= proposal.fix is None  # its run computes nothing
+    estimated &= state.queue is None  # a queue has no end, and its test has the prices
     note = reviewed.objective
     advice = [f"{wording.clean(str(line), LONGEST_REASON)} (advice)" for line in advice_lines(proposal)]
     return {
@@ -76,10 +79,10 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "settles": settles,
         "changes": changes(proposal.changeset, state.dag, compare=bool(state.discussion.turns)),
         "objective": {"text": note.text, "warns": note.warns} if note else None,
-        "effect": "; ".join(filter(None, [_effect(proposal), refused_calls(state, proposal)])),
+        "effect": "; ".join(filter(None, [_effect(state, proposal), refused_calls(state, proposal)])),
         "estimate": _estimate(state, proposal) if estimated else "",
         "outlook": _outlook(effect) if effect and estimated else "",
-        "checks": _checks(proposal),
+        "checks": _checks(state, proposal),
         "votes": (*advice, *(vote_text(ballot, proposal, state.policy_for(proposal)) for ballot in tally.ballots)),
         "tally": _tally(state, proposal, tally.opinion, viewer),
         "standing": (*standing(state, proposal, viewer), *_rivals(state, proposal)),
@@ -95,13 +98,14 @@ def countdown(shown: Card, now: float) -> str:
     return f"{shown['settles'] or 'decided automatically'} in {duration(shown['deadline'] - now)}"
 
 
-def _checks(proposal: Proposal) -> list[CheckData]:
+def _checks(state: RunState, proposal: Proposal) -> list[CheckData]:
     passed = PASSED
     if proposal.effect and proposal.effect.losses:
         passed = PASSED | {"frozen": "discards only the work named here"}
     return [
         {"ok": check.ok, "text": passed.get(check.rule, check.message) if check.ok else str(check)[4:]}
         for check in proposal.checks
+        if not check.ok or state.queue is None  # beside a test, their ticks would look like its result
     ]
 
 
@@ -140,7 +144,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     notes += filter(None, [describe_weightless_owner(state, proposal)])
     notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)
-    if proposal.effect is not None and proposal.effect.not_undone:
+    if proposal.effect is not None and proposal.effect.not_undone and state.queue is None:
         notes.append(proposal.effect.warning)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))
@@ -233,7 +237,7 @@ def _thread(state: RunState, proposal: Proposal, viewer: str) -> tuple[str, ...]
 
 def _unmarked(state: RunState, proposal: Proposal) -> list[str]:
     """The unmarked tools of the nodes that its approval or its trial would run."""
-    if proposal.effect is None or proposal.terminal:
+    if proposal.effect is None or proposal.terminal or state.queue is not None:
         return []
     again = {*proposal.effect.rerun, *proposal.effect.restart, *proposal.changeset.changed}
     return [wording.clean(text, 500) for name in sorted(again) if (text := describe_unmarked(state.steps, name))]
@@ -277,7 +281,7 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
         return ""
     if proposal.version is not None:
         head = proposal.version - 1
-        return f"revalidated at v{head}: {_SAME}" if 0 < proposal.checked < head else ""
+        return f"revalidated at v{head}: {_SAME}" if 0 < proposal.checked < head and state.queue is None else ""
     if proposal.terminal or not proposal.checked:
         return ""
     rebased = proposal.changeset.rebase(state.dag)
@@ -287,6 +291,8 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
         return f"already applied in v{state.version}"
     if rebased.digest != proposal.changeset.digest:
         return f"partly applied in v{state.version} already; if approved, the rest needs a new vote"
+    if state.queue is not None:  # it has no work to lose
+        return ""
     assert rebased.target is not None
     made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
     if made.refusals:
@@ -372,7 +378,9 @@ def _short(value: Any) -> str:
     return shortened(text, 24)
 
 
-def _effect(proposal: Proposal) -> str:
+def _effect(state: RunState, proposal: Proposal) -> str:
+    if changes_queue(state, proposal):
+        return f"applies to {NEW_CASES}"
     effect = proposal.effect
     if effect is None:
         return f"the run may use {proposal.increase} more" if proposal.raises else ""

@@ -4,6 +4,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
+from .item_data import ChangedAction, ItemField
 from .tool_data import FieldData, ToolCallRow
 
 
@@ -16,6 +17,7 @@ class ConversationAsked(TypedDict):
         call: The id of a proposed tool call, in place of the run, the node and the item.
         version: An earlier one, for an item that has not run since.
         trial: The id of a rewind, to be shown beside the run's conversation.
+        test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
         pages: Of a long conversation, how many pages are shown before its last one.
         whole: The ids of the turns that are not to be shortened.
     """
@@ -26,6 +28,8 @@ class ConversationAsked(TypedDict):
     call: NotRequired[str]
     version: NotRequired[int]
     trial: NotRequired[str]
+    test: NotRequired[str]
+    pair: NotRequired[int]
     pages: NotRequired[int]
     whole: NotRequired[list[str]]
 
@@ -101,3 +105,23 @@ class ConversationData(TypedDict):
     rewind: RewindData | None
     rewinds: list[str]
     unmarked: str
+
+
+class ComparedStage(TypedDict):
+    """In `conversations`, the proposed side stands in the place of a rewind."""
+
+    name: str
+    result: list[ItemField]
+    conversations: ConversationData
+
+
+class ComparedCaseData(TypedDict):
+    """One of the `pairs` of runs of a tested case. `faults` say what is wrong on the current and the proposed side."""
+
+    finding: str
+    rating: str
+    value: list[ItemField]
+    pairs: int
+    faults: tuple[str, str]
+    actions: list[ChangedAction]
+    stages: list[ComparedStage]

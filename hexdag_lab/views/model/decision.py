@@ -13,6 +13,7 @@ from typing import Any
 
 from ...core.dag.cells import CELLS
 from ...core.dag.code.source.text_nodes import own_params
+from ...core.machine.explain.case_report import case_report, changes_queue
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.explain.dry_runs import marked
 from ...core.machine.explain.needed import as_seen_by, needed_for
@@ -92,6 +93,8 @@ def decision(
         "runs": sorted(proposal.effect.verbs()) if open_ and proposal.effect else [],
         "tried": proposal.id in state.trials,
         "editable": is_editable and proposal.changes_graph,
+        "is_of_queue": state.queue is not None and proposal.call is None,
+        "test": case_report(state, proposal),
     }
     if proposal.call is not None:
         data["calls"] = tool_calls.calls_data(state, [proposal], viewer)
@@ -150,6 +153,11 @@ def heading(state: RunState, proposal: Proposal) -> str:
 
 def facts(state: RunState, proposal: Proposal) -> list[FactData]:
     """Its cost, the delay of the run's end, and whether it can be undone. `tone`: "" or "warn"."""
+    if changes_queue(state, proposal):
+        return [
+            {"label": "Applies to", "text": card_model.NEW_CASES, "tone": ""},
+            {"label": "Can be undone", "text": f"yes, back to v{state.version}, for later cases", "tone": ""},
+        ]
     effect = proposal.effect
     found = [_cost(state, proposal, effect), _calls(state, proposal)] if effect is not None else []
     if effect is not None and effect.estimate is not None and proposal.evidence is None:  # a study's nodes have run
@@ -202,7 +210,7 @@ def _undone(state: RunState, proposal: Proposal) -> str:
 
 def lost(state: RunState, proposal: Proposal) -> LostWork | None:
     """The work that it throws away: seconds of finished attempts, and since when others run, as theirs grow."""
-    if proposal.effect is None:
+    if proposal.effect is None or state.queue is not None:
         return None
     replaced = set(taken_over(state, proposal)) - {*proposal.effect.restart}  # a study has done their work
     losses = [(name, fence) for name, fence in proposal.effect.losses if name not in replaced]

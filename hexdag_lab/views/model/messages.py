@@ -10,7 +10,7 @@ from typing import Any, Literal, NotRequired
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .call_data import CallPages, CallsUnderWay, CallTextData
-from .conversation_data import ConversationAsked, ConversationData, TurnData
+from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
@@ -161,10 +161,11 @@ class DoVoteAll(_Do):
 
 
 class DoTry(_Do):
-    """Run the proposed nodes once before the vote."""
+    """Run the proposed nodes once before the vote. With `cases`, test a queue's proposal on past cases."""
 
     act: Literal["try"]
     proposal: str
+    cases: NotRequired[int]
     seen: NotRequired[str]
 
 
@@ -563,6 +564,7 @@ class ConversationMessage(TypedDict):
     t: Literal["conversation"]
     key: str
     shown: ConversationData | None
+    compared: NotRequired[ComparedCaseData]  # in place of `shown`, for a case of a test
     turns: dict[str, TurnData]
     error: str
 

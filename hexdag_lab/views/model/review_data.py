@@ -6,6 +6,8 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+from ...core.machine.explain.case_report import CaseReport
+from .item_data import ChangedActions, ChangedItems
 from .tool_data import ToolCallsData
 
 Tone = Literal["", "ok", "warn", "bad", "dim"]
@@ -269,6 +271,22 @@ class ShareData(TypedDict):
     needed: float
 
 
+class TriedData(TypedDict):
+    """How a proposal's trial differs from the run."""
+
+    actions: list[ChangedActions]
+    items: list[ChangedItems]
+
+
+class OfferData(TypedDict):
+    """A button that tests a proposal, with `cases` drawn ones in all. Its `warning` has to be confirmed first."""
+
+    label: str
+    cases: int
+    warning: str
+    why_not: str
+
+
 class Card(DiffData):
     """A proposal in words, for terminals and browsers. Text by agents is untrusted, and therefore cleaned.
 
@@ -346,6 +364,10 @@ class CardData(Card):
     runs: Sequence[str]
     tried: bool
     editable: bool
+    is_of_queue: NotRequired[bool]
+    test: NotRequired[CaseReport | None]
+    offers: NotRequired[list[OfferData]]
+    trial: NotRequired[TriedData | None]
     fix: NotRequired[FixData | None]
     calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]

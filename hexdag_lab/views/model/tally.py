@@ -95,7 +95,7 @@ def _discards(state: RunState, proposal: Proposal) -> bool:
     """Whether work is lost. To replace finished results is the purpose of a study, so that is no loss."""
     if isinstance(proposal.steers, Move) and proposal.steers.restart:
         return True
-    if (effect := proposal.effect) is None:
+    if (effect := proposal.effect) is None or state.queue is not None:
         return False
     lost = {name for name, _ in effect.losses if proposal.evidence is None or name not in effect.rerun}
     lost &= state.nodes.keys()

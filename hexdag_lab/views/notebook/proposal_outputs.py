@@ -10,6 +10,7 @@ from typing import Any
 from IPython.display import DisplayHandle
 
 from ...core.base.errors import HexdagError
+from ...core.machine.case_tests.results import test_of
 from ...core.proposals.proposal import Proposal
 from ...lab.kernel import current_shell, in_kernel
 from ...runtime.publish.feed import Feed
@@ -31,6 +32,7 @@ class _ProposalOutput:
         self._lock = threading.Lock()
         self._stops: list[Callable[[], None]] = []
         self._drawn = self._read()
+        self._tests = self._read_tests()
         self._data = dict(draw())
         self._may_be_lost = False
         self._handle = DisplayHandle()
@@ -52,6 +54,11 @@ class _ProposalOutput:
     def _read(self) -> list[Proposal]:
         return [feed.state.proposals[id_] for feed, id_ in self._proposals]
 
+    def _read_tests(self) -> list[object]:
+        """Only the start, the end and the ageing of a test are drawn. The live card has its progress."""
+        tests = ((feed.state.version, test_of(feed.state, id_)) for feed, id_ in self._proposals)
+        return [test and (version, test.number, test.is_running) for version, test in tests]
+
     def _on_event(self, _: object = None) -> None:
         with self._lock:
             if self._redraw():
@@ -71,9 +78,10 @@ class _ProposalOutput:
     def _redraw(self) -> bool:
         """Draw the output again if a proposal has changed. Return whether it looks different."""
         proposals, before = self._read(), self._data
-        if all(now is drawn for now, drawn in zip(proposals, self._drawn, strict=True)):
+        tests = self._read_tests()
+        if tests == self._tests and all(now is drawn for now, drawn in zip(proposals, self._drawn, strict=True)):
             return False
-        self._drawn = proposals
+        self._drawn, self._tests = proposals, tests
         with suppress(HexdagError):  # the lab is closed, or the run deleted
             self._data = dict(self._draw())
         return self._data != before

@@ -11,6 +11,7 @@ from ...core.dag.diff import diff
 from ...core.evidence.evidence import Evidence
 from ...core.evidence.finding import MARKS, count_passed
 from ...core.evidence.text import method_of, steps_of
+from ...core.machine.explain.case_report import CaseReport, case_report, report_lines
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover
 from ...core.proposals.proposal import Proposal
@@ -30,6 +31,8 @@ def graph_svg(state: RunState, proposal: Proposal) -> str:
     """Draw what a proposal does to the version that it was made on. Empty if it changes no node of a user's graph."""
     if proposal.call is not None:
         return ""
+    if state.queue is not None and not proposal.changeset.edges:  # the picture would push the diff away from the test
+        return ""
     old = state.versions[proposal.base - 1].dag
     change = (proposal.first or proposal.changeset).rebase(old)
     if not isinstance(change, Changeset) or change.target is None:
@@ -48,7 +51,11 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
     evidence = evidence_now(state, proposal)
-    if evidence is None:
+    report = case_report(state, proposal)
+    notes: list[str]
+    if report is not None:
+        notes = []
+    elif evidence is None:
         notes = [line.plain for line in study_lines(state, proposal, "python")]
     else:
         notes = [safe_line(handover(state, proposal))]
@@ -59,6 +66,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     parts = [
         f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
         "" if evidence is None else _evidence_html(evidence),
+        "" if report is None else _test_html(report),
         *(f"<div>{prose_html(note)}</div>" for note in notes if note),
         svg and svg_image(svg, "The changed nodes in the graph", "max-width:100%;background:#fff"),
         listing(card["source"] or (), card["unseen"]),
@@ -67,6 +75,11 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     ]
     html = f'<div class="{css_class}" style="{FRAME}">{"".join(parts)}</div>'
     return {HTML: html, SVG: svg} if svg else {HTML: html}
+
+
+def _test_html(report: CaseReport) -> str:
+    headline, *lines = map(escape, report_lines(report))
+    return '<pre style="white-space:pre-wrap">' + "\n".join([f"<b>{headline}</b>", *lines]) + "</pre>"
 
 
 def _call_html(state: RunState, proposal: Proposal, css_class: str) -> str:

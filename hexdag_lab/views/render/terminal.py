@@ -27,6 +27,7 @@ from ...core.base.word_diff import LONG_LINE, marked_lines
 from ...core.base.wording import dots_more, duration
 from ...core.evidence.finding import Reader
 from ...core.evidence.text import verdict_line
+from ...core.machine.explain.case_report import case_report, report_lines
 from ...core.machine.explain.dry_runs import dry_run_note, status_text
 from ...core.machine.explain.turns import thinking_agents, troubles
 from ...core.machine.state import RunState
@@ -58,6 +59,7 @@ WIDEST_CARD = 110  #: columns
 MOST_ROWS = 14  #: nodes shown of a wave
 MOST_FAILED_ITEMS = 3  #: of a map
 VERDICT_STYLES = {"better": "bold green", "worse": "bold red"}
+TONE_STYLES = {"": "bold", "ok": "bold green", "warn": "bold yellow", "bad": "bold red"}
 NARROW = 76  #: columns; in a narrower terminal, tables become lists
 GAP = 3  #: columns between two waves
 #: which nodes of a wave are shown first
@@ -293,9 +295,9 @@ def card(
     has_work = proposal.opens is None and proposal.fix is None
     if has_work:
         table.add_row("effect", Text(shown["effect"]))
-    if has_work and (shown["estimate"] or proposal.evidence is None):
+    if has_work and state.queue is None and (shown["estimate"] or proposal.evidence is None):
         table.add_row("estimate", Text(shown["estimate"]))
-    if proposal.fix is None:  # these are about the graph, which is ours
+    if proposal.fix is None and (shown["checks"] or state.queue is None):  # these are about the graph, which is ours
         if shown["outlook"] and width >= NARROW:
             table.add_row("outlook", Text(shown["outlook"]))
         table.add_row("checks", _checks(shown["checks"]))
@@ -312,7 +314,7 @@ def card(
 def study_lines(
     state: RunState, proposal: Proposal, reader: Reader = "terminal", *, with_texts: bool = False
 ) -> list[Text]:
-    """The terms of the study that a proposal opens, the evidence of the study that has made it, or its fix."""
+    """The terms of the study that a proposal opens, the evidence of the study that has made it, its fix or its test."""
     styles = {UNCONFINED: "bold red"}
     if (terms := study_terms_in(state, proposal)) is not None:
         lines = list(terms.lines(reader=reader))
@@ -324,6 +326,9 @@ def study_lines(
     elif proposal.fix is not None:
         lines = proposal.fix.lines(reader)
         styles = {proposal.fix.score_line: "bold"}
+    elif (report := case_report(state, proposal)) is not None:
+        headline, *lines = report_lines(report)
+        return [Text(headline, TONE_STYLES[report["tone"]]), *map(Text, lines)]
     else:
         return []
     return [Text(safe_line(line), styles.get(line, "")) for line in lines if line]

@@ -7,6 +7,7 @@ from functools import partial
 
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.safe_text import safe
+from ...core.machine.case_tests.results import test_of
 from ...core.machine.steps.unmarked_tools import describe_unmarked
 from ...core.proposals.proposal import run_of
 from ...lab import Run
@@ -24,6 +25,7 @@ from ..model.messages import ConversationMessage, ConversationRequest, DecidedCa
 from ..model.tool_calls import decided_calls
 from ..model.wording import NOT_SIGNED_IN
 from .call_lists import is_withheld
+from .compared_case import compare_case
 from .updates import Updates
 
 MAX_OPEN = 24  #: a page that is reloaded does not close its own; a case has one for each stage
@@ -67,12 +69,12 @@ class Conversations:
         followed.updates.do(partial(followed.ask, asked))
 
     def _follow(self, key: str, asked: ConversationAsked) -> _Followed:
-        call = asked.get("call", "")
-        if call and not self._viewer:
+        proposal = asked.get("call") or asked.get("test")
+        if proposal and not self._viewer:
             raise SchemaError(NOT_SIGNED_IN.format("read it"))
-        if self._only_of_calls and not call:
+        if self._only_of_calls and not proposal:
             raise SchemaError(ONLY_OF_CALLS)
-        run = self._open_run(run_of(call) if call else asked.get("run", ""))
+        run = self._open_run(run_of(proposal) if proposal else asked.get("run", ""))
         if len(self._open) >= MAX_OPEN:
             self._close(next(iter(self._open)))
         self._open[key] = _Followed(key, run, asked, self._viewer, self._send, may_rewind=self._may_rewind)
@@ -122,6 +124,8 @@ class _Followed:
             raise SchemaError(f"{self._proposal} is no call of a tool in {run.id}")
         self._node = asked.get("node", "") if self._call is None else self._call.node
         self._item = asked.get("item")
+        self._test = asked.get("test", "")
+        self._compared: object = None  # the test as it was last read
         self._reader = ConversationReader(self._node)
         self._trial_readers: dict[str, ConversationReader] = {}
         self._sent: ConversationMessage | None = None
@@ -137,8 +141,14 @@ class _Followed:
             if version := self._asked.get("version"):
                 view = view.in_state(state_in(view.state, view.version(version).number))
             page = ConversationPage(view.state, self._viewer, self._asked)
-            shown = self._read(view, page)
-            message = ConversationMessage(t="conversation", key=self._key, shown=shown, turns=page.turns, error="")
+            message = ConversationMessage(t="conversation", key=self._key, shown=None, turns=page.turns, error="")
+            if not self._test:
+                message["shown"] = self._read(view, page)
+            elif self._sent is not None and self._compared is test_of(view.state, self._test):
+                return
+            else:
+                self._compared = test_of(view.state, self._test)
+                message["compared"] = compare_case(view, page, self._test, str(self._item), self._asked.get("pair", 0))
         except HexdagError as error:
             message = _refusal(self._key, error)
         if message != self._sent:

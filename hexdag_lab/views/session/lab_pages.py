@@ -40,6 +40,7 @@ from ..model.shown_diff import between, shown
 from ..model.tool_trust import overruled_line, trust_table
 from ..render.svg import dag_svg
 from ..render.versions import side_by_side
+from .card_trials import CardTrials
 from .expired import MOST_RUNS, Renewals
 from .inbox import inbox_groups
 from .item_previews import ItemPreviews
@@ -62,6 +63,7 @@ class LabPages:
         self._overruled: dict[str, str] = {}  # by proposal; each may need an old run to be read
         self._changed_items = ChangedItemLists()
         self._item_previews = ItemPreviews()
+        self._trials = CardTrials(user.viewer)
         self._looked = -TRUST_INTERVAL
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
@@ -82,6 +84,7 @@ class LabPages:
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
                     alike.append(proposal.id)
         self._item_previews.add_to(cards, lambda run: self._lab.open_run(run).view, questions)
+        self._trials.add_to(cards, lambda run: self._lab.open_run(run).view)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past, run_by_proposal = [], {}
         for row in list(rows)[-MOST_RUNS:]:

@@ -21,6 +21,7 @@ from ..model.review import no_review, review_data
 from ..model.review_data import ReviewData
 from ..model.study_data import StudiesData
 from .board import BoardSession
+from .card_trials import CardTrials
 from .expired import Renewals
 from .item_previews import ItemPreviews
 from .run_screen import receipt_of
@@ -36,6 +37,7 @@ class ReviewPages:
         self._user, self._send = user, send
         self._renewals = Renewals()
         self._item_previews = ItemPreviews()
+        self._trials = CardTrials(user.viewer)
         self._board: BoardSession | None = None
         self._study = ""
         self._key = secrets.token_hex(8)
@@ -64,6 +66,7 @@ class ReviewPages:
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))
         self._item_previews.add_to([card] if card else [], lambda _: run.view)
+        self._trials.add_to([card] if card else [], lambda _: run.view)
         if proposal.evidence is not None and proposal.evidence.is_of_file and not proposal.terminal:
             is_asked = proposal.evidence.asked_columns or hidden_columns(proposal.evidence)
             answers = answers_for(connection_of(self._user.lab), state) if is_asked else {}

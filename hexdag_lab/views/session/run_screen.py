@@ -40,6 +40,7 @@ from ..model.spans import Span, Spans
 from ..model.tool_calls import grouped
 from ..render import versions
 from .call_lists import CallLists
+from .card_trials import CardTrials
 from .case_pages import CasePages
 from .expired import Renewals
 from .item_pages import ItemPages
@@ -79,6 +80,7 @@ class RunScreen:
         self._item_pages = ItemPages()
         self._case_pages = CasePages()
         self._item_previews = ItemPreviews()
+        self._trials = CardTrials(viewer)
         self.calls = CallLists()
 
     @property
@@ -143,6 +145,7 @@ class RunScreen:
         questions = asked(state, self._viewer) if moment.live else []
         decisions = self._decisions(moment, view)
         self._item_previews.add_to(decisions, lambda _: view, questions)
+        self._trials.add_to(decisions, lambda _: view)
         return {
             "run": head, "questions": questions,
             "discussion": self._thread.data(state),
@@ -241,7 +244,7 @@ class RunScreen:
 
     def _decided_card(self, state: RunState, proposal: Proposal, now: float) -> dict[str, Any]:
         """It is made once."""
-        about = proposal, state.trials.get(proposal.id)
+        about = proposal, state.trials.get(proposal.id), state.case_tests.of(proposal.id)
         if (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
             return made[1]
         card = decision(state, proposal, now, self._viewer)

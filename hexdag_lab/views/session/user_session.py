@@ -234,6 +234,8 @@ def _try(user: UserSession, m: messages.DoTry) -> str:
     """Let the proposed nodes run once before the vote."""
     id_, found = str(m["proposal"]), user.identity
     proposal, via = user.lab.open_run(run_of(id_)).proposal(id_), found.via if found else ""
+    if "cases" in m:
+        return user.act("test a proposal", lambda by: proposal.test(m["cases"], by=by, via=via, seen=m.get("seen", "")))
     return user.act("try a proposal", lambda by: proposal.try_out(by, via=via, seen=str(m.get("seen", ""))))
 
 

@@ -18,6 +18,7 @@ from ...proposals.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import evidence_now
 from . import checklist
+from .case_report import CaseReport, case_report, group_line
 from .needed import needed_for
 from .review import objective_note
 from .title import title_of
@@ -46,6 +47,8 @@ def pull_request(
     """Return title, verdict, checks, diff and votes as `viewer` may see them. `unseen`: what the diff leaves out."""
     evidence = evidence_now(state, proposal)
     above = [f"## {as_text(title_of(state, proposal))}"]
+    if (report := case_report(state, proposal)) is not None:
+        above += _test(report)
     if evidence is not None:
         above.append(_verdict(evidence))
     if proposal.fix is not None:
@@ -63,7 +66,7 @@ def pull_request(
         above += ["### Questions", questions, "An approval means yes."]
     if len(parts := proposal.parts) > 1:
         above += ["### Parts", _list(as_text(str(part)) for part in parts)]
-    if evidence is not None and evidence.row_changes is not None:
+    if state.queue is not None or (evidence is not None and evidence.row_changes is not None):
         above.append(changed_words(diff))
     below = ["### Votes", _list(_votes(state, proposal, viewer))]
     if evidence is not None:
@@ -123,6 +126,18 @@ def _with_tag(stretch: Stretch, tag: str) -> str:
     return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
 
 
+def _test(report: CaseReport) -> Iterator[str]:
+    yield f"**{as_text(report['headline'])}** {as_text(report['about'])}".rstrip()
+    if report["rows"]:
+        lines = [f"| | {report['current']} | proposed | |", "| --- | ---: | ---: | --- |"]
+        for row in report["rows"]:
+            cells = map(as_text, (row["label"], row["current"], row["proposed"], row["note"]))
+            lines.append(f"| {' | '.join(cells)} |")
+        yield "\n".join(lines)
+    yield _list(as_text(group_line(group)) for group in report["groups"])
+    yield as_text(report["verdict"])
+
+
 def _verdict(evidence: Evidence) -> str:
     lines = [f"**{with_code(verdict_line(evidence))}**", as_text(score_line(evidence))]
     lines += [*map(with_code, pass_lines(evidence)), as_text(advice_on_price(evidence))]
@@ -138,7 +153,7 @@ def _checks(state: RunState, proposal: Proposal, evidence: Evidence | None, unse
         yield from (finding.marked("terminal") for finding in evidence.findings if not finding.is_routine)
     elif proposal.fix is not None:
         yield from proposal.fix.finding_lines("terminal")
-    else:
+    elif state.queue is None:
         yield from (f"{checklist.PASSED} {check.message or check.rule}" for check in proposal.checks if check.ok)
 
 

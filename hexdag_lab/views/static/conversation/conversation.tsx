@@ -1,10 +1,8 @@
 // The conversation of a node or an item. After a rewind, it shows both conversations from where they part.
 
-import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationAsked, ConversationData, RewindData, ThreadData, TurnData } from "../messages.d.ts";
 import { Link } from "../review/controls.tsx";
-import { Conversations } from "../review/tool_calls.tsx";
 import { Channel, type ConversationBench, useConversation } from "./channel.ts";
 import { Fold, onlyAsksFor, Row, Turn, type TurnHost } from "./turn.tsx";
 
@@ -14,7 +12,7 @@ type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial" 
   hasTitle?: boolean;
   shownAbove?: string[];
 };
-type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
+export type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
 
 export function Conversation(props: Props) {
   const bench = useContext(Channel);
@@ -25,19 +23,6 @@ export function Conversation(props: Props) {
       bench={bench}
       {...props}
     />
-  );
-}
-
-type ProviderProps = { bench: ConversationBench; viewer: string | undefined; children: ComponentChildren };
-
-/** Connects the conversations inside it, and lets the cards of tool calls open one. */
-export function WithConversations({ bench, viewer, children }: ProviderProps) {
-  const [opened, open] = useState("");
-  const draw = (decidedAbove: string) => <Conversation call={opened} decidedAbove={decidedAbove} />;
-  return (
-    <Channel.Provider value={bench}>
-      <Conversations.Provider value={viewer ? { opened, open, draw } : null}>{children}</Conversations.Provider>
-    </Channel.Provider>
   );
 }
 
@@ -119,7 +104,9 @@ function Rewinds({ shown, pick }: { shown: ConversationData; pick: (id: string) 
   );
 }
 
-function Parted({ rewind, host }: { rewind: RewindData; host: Host }) {
+type PartedProps = { rewind: RewindData; host: Host; names?: [string, string] };
+
+export function Parted({ rewind, host, names = ["In the run", "After the rewind"] }: PartedProps) {
   const { thread } = host.shown;
   return (
     <>
@@ -129,15 +116,15 @@ function Parted({ rewind, host }: { rewind: RewindData; host: Host }) {
         </Fold>
       )}
       <div class="parted">
-        <div role="group" aria-label="In the run">
+        <div role="group" aria-label={names[0]}>
           <p class="side-name">
-            <b>In the run</b> <span class="dim">{thread.summary}</span>
+            <b>{names[0]}</b> <span class="dim">{thread.summary}</span>
           </p>
           <Thread of={thread} host={host} />
         </div>
-        <div role="group" aria-label="After the rewind">
+        <div role="group" aria-label={names[1]}>
           <p class="side-name">
-            <b>After the rewind</b> <span class="dim">{rewind.is_over ? rewind.thread.summary : "running …"}</span>
+            <b>{names[1]}</b> <span class="dim">{rewind.is_over ? rewind.thread.summary : "running …"}</span>
           </p>
           <Thread of={rewind.thread} host={host} />
         </div>

@@ -6,6 +6,7 @@ import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
+import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
 import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
@@ -26,7 +27,7 @@ export type CardProps = {
   /** Opens the page Review, if the host has one. */
   open?: () => void;
 };
-type FormProps = { card: CardData; deciding: Deciding; open: CardProps["open"] };
+type FormProps = { card: CardData; acts: Acts; deciding: Deciding; open: CardProps["open"] };
 
 const SIDES = { approve: "for", reject: "against", request_changes: "asked for changes" };
 
@@ -35,7 +36,7 @@ export function Card({ card, acts, compact = false, folded = false, open }: Card
   if (card.calls && isDecided(card)) return <DecidedCall card={card} calls={card.calls} />;
   if (card.calls) return <ToolCalls card={card} calls={card.calls} acts={acts} />;
   const Form = isDecided(card) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
-  return <Form card={card} deciding={deciding} open={open} />;
+  return <Form card={card} acts={acts} deciding={deciding} open={open} />;
 }
 
 const named = (card: CardData) => ({
@@ -54,7 +55,7 @@ const OfStudy = ({ card }: { card: CardData }) => (
 );
 
 /** The buttons stay in sight from below the title. Until the end of the diff has been, they say that there is more. */
-function Whole({ card, deciding, open }: FormProps) {
+function Whole({ card, acts, deciding, open }: FormProps) {
   const frame = useButtonsInSight();
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, card.routine || !card.source?.length);
@@ -69,6 +70,7 @@ function Whole({ card, deciding, open }: FormProps) {
           {card.renewable && " · expired"}
           {open && [" · ", <Link act={open}>Review</Link>]}
         </p>
+        <Tested card={card} acts={acts} />
         <OfStudy card={card} />
         <Notes texts={card.thread} tone="dim" />
         <Since card={card} />
@@ -102,7 +104,7 @@ function Whole({ card, deciding, open }: FormProps) {
 }
 
 /** A study's proposal leads to its review instead. It has no Approve here, because it shows no diff. */
-function Compact({ card, deciding, open }: FormProps) {
+function Compact({ card, acts, deciding, open }: FormProps) {
   const leadsOn = Boolean(card.evidence && open);
   return (
     <article {...named(card)}>
@@ -116,8 +118,9 @@ function Compact({ card, deciding, open }: FormProps) {
           <Objective card={card} />
           <OfStudy card={card} />
         </div>
-        <Facts card={card} />
+        {!card.test && <Facts card={card} />}
         <div class="body">
+          <Tested card={card} acts={acts} />
           {card.ballots.length > 0 && (
             <div class="votes">
               {card.ballots.map((ballot) => (
@@ -175,7 +178,7 @@ function Unjudged({ card: { state, ballots, decided_by: by, why } }: { card: Car
 }
 
 /** A decided proposal is folded to its outcome, its proposer and its votes. */
-function Decided({ card, deciding, open }: FormProps) {
+function Decided({ card, acts, deciding, open }: FormProps) {
   const [opened, setOpened] = useState(false);
   const mayRenew = card.renewable && card.may_vote;
   return (
@@ -192,6 +195,7 @@ function Decided({ card, deciding, open }: FormProps) {
         {card.why && card.decided_by !== "checks" && ` · ${card.why}`}
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
+      {opened && <Tested card={card} acts={acts} />}
       <OfStudy card={card} />
       <Notes texts={card.thread} tone="dim" />
       {opened && <Since card={card} />}

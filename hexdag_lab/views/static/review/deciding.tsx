@@ -94,7 +94,8 @@ function Opponents({ card }: Pick<Props, "card">) {
 export function Approve({ card, deciding, primary = true }: Props & { primary?: boolean }) {
   const edited = deciding.left.length > 0 || deciding.values.length > 0;
   const { approve } = useContext(Host);
-  const isNextStep = edited || !(card.has_voted || isOpposed(card));
+  const isInDoubt = card.test && (card.test.status !== "ended" || ["warn", "bad"].includes(card.test.tone));
+  const isNextStep = edited || !(card.has_voted || isOpposed(card) || isInDoubt);
   return (
     <button
       type="button"
@@ -124,7 +125,9 @@ export const ProposeAgain = ({ card, deciding }: Props) => (
     >
       Propose again
     </button>
-    {!card.file && <small class="dim"> Nodes that have finished without it would run again.</small>}
+    {!card.file && !card.is_of_queue && (
+      <small class="dim"> Nodes that have finished without it would run again.</small>
+    )}
   </>
 );
 
@@ -149,7 +152,7 @@ export function Buttons({ card, deciding }: Props) {
           Ask for changes
         </button>
       )}
-      {card.needs_you && card.runs.length > 0 && !card.tried && !card.evidence && !card.fix && (
+      {card.needs_you && card.runs.length > 0 && !card.tried && !card.is_of_queue && !card.evidence && !card.fix && (
         <button
           type="button"
           disabled={busy || !card.source}

@@ -60,12 +60,14 @@ export const Facts = ({ card }: Props) =>
     <div class="effects">
       {card.handover && <p>{card.handover}</p>}
       <dl class="consequences">
-        <div>
-          <dt>Work thrown away</dt>
-          <dd>
-            <Lost card={card} />
-          </dd>
-        </div>
+        {!card.is_of_queue && (
+          <div>
+            <dt>Work thrown away</dt>
+            <dd>
+              <Lost card={card} />
+            </dd>
+          </div>
+        )}
         {card.facts.map(({ label, text, tone }) => (
           <div key={label}>
             <dt>{label}</dt>

@@ -5,6 +5,7 @@ import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
+import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
@@ -80,6 +81,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
           {card.evidence ? <Notes texts={card.standing} tone="" /> : <Doubts texts={card.standing} />}
           <div class="columns">
             <div class="stack">
+              <Tested card={card} acts={acts} />
               {graph}
               {!card.evidence && !card.fix && (
                 <section class="panel">

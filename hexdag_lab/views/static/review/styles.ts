@@ -4,6 +4,7 @@ import TABLE from "../table/table.css";
 import WORDS from "../text/word_diff.css";
 import BASE from "./base.css";
 import CARD from "./card.css";
+import TEST from "./case_test.css";
 import ROWS from "./changed_rows.css";
 import DIFF from "./diff.css";
 import REVIEW from "./review.css";
@@ -11,5 +12,5 @@ import TOOLS from "./tool_calls.css";
 
 export const DIFF_STYLE = BASE + DIFF + WORDS;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
-export const CARD_STYLE = TABLE_STYLE + CARD + ROWS + TOOLS;
+export const CARD_STYLE = TABLE_STYLE + CARD + TEST + ROWS + TOOLS;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW;

@@ -9,7 +9,7 @@ import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
 import { Items } from "../items/items.tsx";
 import { RunCalls } from "../node/calls.tsx";
-import { WithConversations } from "../conversation/conversation.tsx";
+import { WithConversations } from "../conversation/provider.tsx";
 import { GroupPanel } from "../node/group.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";

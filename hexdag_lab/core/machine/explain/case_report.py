@@ -1,0 +1,195 @@
+"""The test of a queue's proposal in words, for all of its cards. It has the keys of cases, but not their values."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+from functools import partial
+from typing import Literal
+
+from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+from ...base.safe_text import safe_line
+from ...base.wording import counted, dollars, first_few, shortened
+from ...evidence.case_summary import CasesSummary, ComparedRow
+from ...proposals.proposal import Proposal
+from ..case_tests.results import summary_of, test_of, why_outdated
+from ..state import RunState
+
+MAX_NAMED = 5  #: keys in a line
+MAX_REASONS = 3  #: why cases are not checked
+MAX_REASON = 200  #: characters
+
+CaseTone = Literal["", "ok", "warn", "bad"]
+
+
+class CaseCountRow(TypedDict):
+    """A count on both sides. Its cases are in `keys`, and those whose sides differ also in `differing`."""
+
+    label: str
+    current: str
+    proposed: str
+    tone: CaseTone
+    note: str
+    keys: Sequence[str]
+    differing: Sequence[str]
+
+
+class CaseGroup(TypedDict):
+    """Cases with one finding, such as "2 broken"."""
+
+    text: str
+    tone: CaseTone
+    keys: Sequence[str]
+    why: str
+
+
+class CaseReport(TypedDict):
+    """`about` has the size and the cost of the test, and `current` names the side that is not the proposed one."""
+
+    status: Literal["untested", "running", "ended", "outdated"]
+    headline: str
+    tone: CaseTone
+    about: str
+    current: str
+    rows: Sequence[CaseCountRow]
+    groups: Sequence[CaseGroup]
+    verdict: str
+
+
+UNTESTED = CaseReport(
+    status="untested",
+    headline="Not tested on past cases.",
+    tone="warn",
+    about="",
+    current="",
+    rows=(),
+    groups=(),
+    verdict="",
+)
+
+
+def changes_queue(state: RunState, proposal: Proposal) -> bool:
+    return state.queue is not None and proposal.changes_graph
+
+
+def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
+    """Return None for what changes no queue, and for a decided proposal without a test, which may be forgotten."""
+    if not changes_queue(state, proposal):
+        return None
+    test, summary = test_of(state, proposal.id), summary_of(state, proposal.id)
+    if test is None or summary is None:
+        return None if proposal.terminal else UNTESTED
+    price = f", for {dollars(test.paid)}" if test.paid else ""
+    report = CaseReport(
+        status="running" if test.is_running else "ended",
+        headline=safe_line(summary.headline),
+        tone=_tone_of(summary),
+        about=f"A dry run of {counted(len(summary.cases), 'past case')}{price}.",
+        current=f"v{test.version}, asked again",
+        rows=list(_rows(summary)),
+        groups=[group for group in _groups(summary) if group["keys"]],
+        verdict="" if summary.running else safe_line(f"Verdict: {summary.verdict}. {summary.why}"),
+    )
+    if summary.is_outdated:
+        report["status"] = "outdated"
+        report["about"] = f"On v{test.version} it said: {report['headline']}"
+        report["headline"] = f"This test is outdated, because {why_outdated(state, test)}."
+        report["verdict"] = ""
+    return report
+
+
+def _tone_of(summary: CasesSummary) -> CaseTone:
+    """Only a gain is green. A test that had nothing to check breaks no case either."""
+    if summary.broken or summary.verdict == "worse":
+        return "bad"
+    if summary.running:
+        return ""
+    if summary.objection:
+        return "warn"
+    return "ok" if summary.fixed or summary.verdict == "better" else ""
+
+
+def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
+    if summary.running:  # a count of half of the cases would read as the count of all
+        return
+    for row in summary.rows:
+        is_checked = bool(set(row.keys).difference(summary.not_checked))
+        differing = sorted(row.differing, key=partial(_is_only_reworded, summary, row.name))
+        yield {
+            "label": safe_line(row.label),
+            "current": f"{row.current:,}" if is_checked else "?",
+            "proposed": f"{row.proposed:,}" if is_checked else "?",
+            "tone": _row_tone(summary, row),
+            "note": row.note,
+            "keys": list(dict.fromkeys([*differing, *row.keys])),
+            "differing": differing,
+        }
+    if summary.current_price or summary.proposed_price:
+        yield {
+            "label": "price of a case",
+            "current": _price(summary.current_price),
+            "proposed": _price(summary.proposed_price),
+            "tone": "",
+            "note": "",
+            "keys": (),
+            "differing": (),
+        }
+
+
+def _is_only_reworded(summary: CasesSummary, tool: str, key: str) -> bool:
+    return all(one.change == "text" for one in summary.action_changes.get(key, ()) if one.tool == tool)
+
+
+def _row_tone(summary: CasesSummary, row: ComparedRow) -> CaseTone:
+    if row.kind in ("calls", "judge"):
+        return ""
+    if set(row.differing).intersection(summary.broken):
+        return "bad"
+    is_gain = row.proposed > row.current and set(row.differing) <= set(summary.fixed)
+    return "ok" if is_gain and not row.note and not summary.objection else ""
+
+
+def _price(price: Fraction | None) -> str:
+    if price is None:
+        return "unknown"
+    if 0.01 <= price < 1:  # whole cents would hide the difference
+        return f"${float(price):.3f}"
+    return dollars(price)
+
+
+def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
+    def group(keys: Sequence[str], text: str, tone: CaseTone = "", why: str = "") -> CaseGroup:
+        return {"text": f"{len(keys):,} {text}", "tone": tone, "keys": keys, "why": why}
+
+    yield group(summary.broken, "broken", "bad")
+    by_reason: dict[str, list[str]] = defaultdict(list)
+    for key in summary.not_checked:
+        why = shortened(safe_line(summary.tallies[key].why), MAX_REASON)
+        if why not in by_reason and len(by_reason) >= MAX_REASONS:
+            why = "for other reasons"
+        by_reason[why].append(key)
+    for why, keys in by_reason.items():
+        yield group(keys, "not checked", "warn", why)
+    yield group(summary.to_read, "rated bad, for you to read", "warn")
+    yield group(summary.fixed, "fixed")
+    yield group(summary.varies, "varying by chance")
+    yield group(summary.other_results, "with other results")
+    yield group(summary.read_today, "with a lookup of today's data")
+
+
+def group_line(group: CaseGroup) -> str:
+    why = f" ({group['why']})" if group["why"] else ""
+    return safe_line(f"{group['text']}: {first_few(group['keys'], MAX_NAMED)}{why}")
+
+
+def report_lines(report: CaseReport) -> list[str]:
+    """Return it as plain text, with the headline first."""
+    lines = [report["headline"], report["about"]]
+    if rows := report["rows"]:
+        width = max(len(row["label"]) for row in rows)
+        lines.append(f"{report['current']:>{width + 9}}  proposed")
+        lines += [f"{row['label']:{width}} {row['current']:>8} {row['proposed']:>9}  {row['note']}" for row in rows]
+    lines += [*map(group_line, report["groups"]), report["verdict"]]
+    return [line.rstrip() for line in lines if line]

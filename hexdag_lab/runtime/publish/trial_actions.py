@@ -1,0 +1,64 @@
+"""Compares the actions that a trial would have taken with those of its run."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from functools import cached_property
+
+from ...core.base.errors import NotFinished
+from ...core.runs.run import NodeState
+from .action_changes import ActionChanges, acting_nodes
+from .run_view import RunView, reader_of
+from .trial_reader import TrialReader
+from .version_actions import ACTION_KINDS, UNFINISHED, WHY_UNKNOWN, ItemActions, VersionActions
+
+
+def trial_action_changes(view: RunView, trial: str) -> list[ActionChanges]:
+    """Return the changes of each tried node that acts on either side."""
+    reader = TrialReader(view, trial, reader_of(view))
+    acting = acting_nodes(view.state) | acting_nodes(reader.state)
+    version = view.state.trial_records[trial].version
+    return [
+        ActionChanges(
+            VersionActions(view, version, node),
+            _TrialActions(view, version, node, reader),
+            is_sample=tried.sampled or tried.items is not None,
+        )
+        for node, tried in view.state.trials[trial].nodes.items()
+        if node in acting
+    ]
+
+
+class _TrialActions(VersionActions):
+    """A trial has its own record of steps, so nothing has to be traced."""
+
+    def __init__(self, view: RunView, version: int, node: str, reader: TrialReader) -> None:
+        super().__init__(view, version, node, "the trial")
+        self._reader = reader
+        self._view = view.in_state(reader.state)
+        self._state = reader.state
+        self.record = reader.state.nodes[node]
+
+    @cached_property
+    def items(self) -> dict[Hashable, ItemActions]:
+        rec = self._state.nodes[self.node]
+        if rec.state is not NodeState.SUCCEEDED and rec.items.total is None:
+            raise NotFinished(f"{self._why_unknown(rec)} in the trial")
+        if not self.is_map:
+            return {None: self._asked_in("")}
+        values = self._reader.values(self.node)
+        scopes = values.scopes
+        items = {}
+        for row, identity, key in zip(values.rows, values.identities, values.keys, strict=True):
+            item = ItemActions(why_unknown=WHY_UNKNOWN.get(row.state, UNFINISHED))
+            if not item.why_unknown:
+                item = self._asked_in(scopes[key])
+            items[identity] = item._replace(position=row.position, key=key)
+        return items
+
+    def _asked_in(self, scope: str) -> ItemActions:
+        """A trial records a new action as dropped, because only its stand-in has run."""
+        steps = self._steps_by_scope.get(scope, ())
+        latest = max((step.pass_id for step in steps), default=None)
+        actions = (step for step in steps if step.pass_id == latest and step.intent.kind in ACTION_KINDS)
+        return ItemActions(steps=tuple(actions))

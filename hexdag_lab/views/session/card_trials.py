@@ -1,0 +1,113 @@
+"""`CardTrials`: adds to open cards what is slow to make: what a trial has changed, and the prices of tests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted, dollars
+from ...core.machine import messages as ms
+from ...core.machine.case_tests.results import test_of, why_outdated
+from ...core.machine.explain.case_report import case_report, changes_queue
+from ...core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
+from ...core.machine.queues.table import queue_of
+from ...core.machine.state import RunState
+from ...core.machine.trials.trials import refusal_to_try
+from ...runtime.publish.run_view import RunView, reader_of
+from ...runtime.publish.trial_actions import trial_action_changes
+from ...runtime.publish.trial_reader import TrialReader
+from ..model.changed_actions import changed_actions
+from ..model.changed_items import ChangedItemLists
+from ..model.review_data import OfferData, TriedData
+
+MORE_CASES = 60
+MANY_CASES = 1000  #: beyond so many, one more done case hardly changes a draw, which goes through all keys
+
+
+class CardTrials:
+    """Those of one screen."""
+
+    def __init__(self, viewer: str) -> None:
+        self._viewer = viewer
+        self._made: dict[str, tuple[object, dict[str, Any]]] = {}  # by proposal, with what each was made of
+
+    def add_to(self, cards: Iterable[Any], view_of: Callable[[str], RunView]) -> None:
+        """`view_of` takes the id of a run."""
+        known, self._made = self._made, {}
+        for card in cards:
+            if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
+                continue
+            id_, view = card["id"], view_of(card["run"])
+            basis = _basis(view.state, id_)
+            if id_ not in known or known[id_][0] != basis:
+                known[id_] = basis, {"trial": _compare(view, id_), "offers": offers_for(view.state, id_, self._viewer)}
+            self._made[id_] = known[id_]
+            card.update(known[id_][1])
+
+
+def _basis(state: RunState, id_: str) -> object:
+    if (queue := state.queue) is None:
+        trial = state.trials[id_]
+        return trial, [state.nodes[name].state for name in trial.nodes if name in state.nodes]
+    done = min(queue.count("done"), MANY_CASES)
+    unmarked = [state.steps.of_node(name).unmarked for name in state.dag.nodes]
+    return state.proposals[id_], test_of(state, id_), state.version, queue.ratings, queue.tests, done, unmarked
+
+
+def offers_for(state: RunState, id_: str, viewer: str) -> list[OfferData]:
+    """Return the buttons that start a test, complete it, or extend it."""
+    test = test_of(state, id_)
+    if not viewer or not changes_queue(state, state.proposals[id_]) or (test is not None and test.is_running):
+        return []
+    why_not = ""
+    if refusal_to_try(state, ms.TryOut(state.at, id_, viewer, cases=DEFAULT_CASES), state.at):
+        why_not = "Only the owner, or a person whose vote would be enough, can start a test."
+
+    def button(text: str, cases: int, offer: CasesOffer) -> OfferData:
+        price = f", about {dollars(offer.price)}" if offer.price else ""
+        return {"label": text + price, "cases": cases, "warning": offer.warning, "why_not": why_not}
+
+    if test is None or why_outdated(state, test):
+        first = offer_test(state)
+        if count := first.rated + first.drawn:
+            return [button(f"Test on {counted(count, 'past case')}", DEFAULT_CASES, first)]
+        return [{"label": "Test", "cases": 0, "warning": "", "why_not": "No case is done yet."}]
+    drawn = sum(key not in queue_of(state).ratings for key in test.cases)
+    missing = offer_test(state, 0, test)
+    more = offer_test(state, drawn + MORE_CASES, test)
+    offers = []
+    if count := missing.rated + missing.drawn:
+        offers.append(button(f"Test {counted(count, 'unchecked or newly rated case')}", 0, missing))
+    if count := more.drawn - missing.drawn:
+        offers.append(button(f"Test {count} more", drawn + MORE_CASES, more))
+    return offers
+
+
+def trial_lines(view: RunView, id_: str, viewer: str) -> Iterator[str]:
+    """Yield the same for a terminal. The headline of a test is repeated, since the diff may have pushed it away."""
+    if (report := case_report(view.state, view.state.proposals[id_])) is not None:
+        yield report["headline"]
+    for offer in offers_for(view.state, id_, viewer):
+        option = "" if offer["cases"] == DEFAULT_CASES else f" --cases {offer['cases']}"
+        yield offer["why_not"] or f"{offer['label']}: hexdag-lab test {id_}{option}"
+    if (reader := _ended_trial(view, id_)) is not None:
+        for changes in trial_action_changes(view, id_):
+            yield from changes.lines(with_texts=True)
+        for name in reader.maps:
+            yield from map(safe_line, reader.lines(name))
+
+
+def _ended_trial(view: RunView, id_: str) -> TrialReader | None:
+    if id_ in view.state.trial_records and view.state.trials[id_].over:
+        return TrialReader(view, id_, reader_of(view))
+    return None
+
+
+def _compare(view: RunView, id_: str) -> TriedData | None:
+    if (reader := _ended_trial(view, id_)) is None:
+        return None
+    return {
+        "actions": [changed_actions(changes) for changes in trial_action_changes(view, id_)],
+        "items": ChangedItemLists().of({name: reader.changes(name) for name in reader.maps}),
+    }

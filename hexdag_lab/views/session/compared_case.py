@@ -1,0 +1,125 @@
+"""One case of a proposal's test, with the results, actions and conversations of both sides."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from operator import attrgetter
+
+from ...core.base.errors import SchemaError
+from ...core.base.safe_text import safe, safe_line
+from ...core.evidence.case_summary import CasesSummary
+from ...core.machine.case_tests.results import summary_of
+from ...core.runs.action_diff import diff_actions
+from ...core.runs.case_runs import CaseRun
+from ...core.runs.ratings import Rating
+from ...runtime.publish.cases import Case
+from ...runtime.publish.conversations.conversation import RecordedConversation
+from ...runtime.publish.conversations.reader import ConversationReader
+from ...runtime.publish.item_cells import ABSENT
+from ...runtime.publish.item_changes import is_same
+from ...runtime.publish.run_view import RunView
+from ...runtime.publish.shown_cases import shown_results, shown_value
+from ...runtime.publish.tested_cases import tested_case
+from ..model.changed_actions import changed_action
+from ..model.conversation import ConversationPage
+from ..model.conversation_data import ComparedCaseData, ComparedStage, ConversationData
+from ..model.item_fields import changed_fields, opened_fields
+
+_content_of = attrgetter("role", "name", "text", "arguments", "result", "error")
+
+
+def compare_case(view: RunView, page: ConversationPage, proposal: str, key: str, pair: int) -> ComparedCaseData:
+    """`pair` counts the runs of each side from 0. Raises `HexdagError` if the case cannot be read."""
+    summary = summary_of(view.state, proposal)
+    if summary is None or key not in summary.tallies:
+        raise SchemaError(f"the latest test of {proposal} has no case {key!r}")
+    case = next(case for case in summary.cases if case.key == key)
+    pairs = list(zip(case.current, case.proposed, strict=False))
+    pair = pair if 0 <= pair < len(pairs) else 0
+    old = tested_case(view, proposal, key, "current", pair)
+    new = tested_case(view, proposal, key, "proposed", pair)
+    sides = [side for side in (new, old) if side is not None]
+    value = shown_value(sides[-1]) if sides else ABSENT
+    stages = dict.fromkeys(stage for side in sides for stage in side.stages)
+    data: ComparedCaseData = {
+        "finding": safe_line(_finding(summary, key)),
+        "rating": _describe_rating(view.cases[key].rating),
+        "value": [] if value is ABSENT else opened_fields(value, {}),
+        "pairs": len(pairs),
+        "faults": ("", ""),
+        "actions": [],
+        "stages": [_stage(page, stage, old, new) for stage in stages],
+    }
+    if not pairs or any(run.outcome == "not_checked" for run in pairs[pair]):  # it would seem to drop actions
+        return data
+    # Arguments, and the reasons that quote them, are as private as the stages.
+    is_shown = len(sides) == 2 and not any(side._is_private(stage) for side in sides for stage in side.stages)
+    before, after = pairs[pair]
+    data["faults"] = _faults(before, is_shown=is_shown), _faults(after, is_shown=is_shown)
+    for change in sorted(diff_actions(before.actions, after.actions), key=lambda one: one.change == "text"):
+        data["actions"].append(changed_action(None, change if is_shown else change._replace(before={}, after={})))
+    return data
+
+
+def _finding(summary: CasesSummary, key: str) -> str:
+    tally = summary.tallies[key]
+    if tally.status == "not_checked":
+        return f"Not checked: {tally.why}"
+    if tally.status == "running":
+        return "It is still being tested."
+    if tally.status != "same":
+        return f"{tally.status.capitalize()}: {tally.text}."
+    if key in summary.to_read:
+        return "Its rating does not say what is right, so only you can judge it."
+    return "Neither fixed nor broken." if all(tally.proposed) else "Wrong on both sides."
+
+
+def _describe_rating(rating: Rating | None) -> str:
+    if rating is None:
+        return ""
+    note = f": “{rating.note}”" if rating.note else "."
+    return safe(f"Rated {rating.value} by {rating.by}{note}")
+
+
+def _faults(run: CaseRun, *, is_shown: bool) -> str:
+    failed = [f"fails {name}" for name, has_passed in run.tests.items() if has_passed is False]
+    return safe_line("; ".join([run.why, *failed] if run.why and is_shown else failed))
+
+
+def _stage(page: ConversationPage, name: str, old: Case | None, new: Case | None) -> ComparedStage:
+    before, after = (ABSENT if case is None else shown_results(case).get(name, ABSENT) for case in (old, new))
+    changed = {} if is_same(before, after) else changed_fields(before, after)
+    result = opened_fields(after, changed) if changed or after is not ABSENT else []
+    return {"name": name, "result": result, "conversations": _part(page, name, old, new)}
+
+
+def _part(page: ConversationPage, stage: str, old: Case | None, new: Case | None) -> ConversationData:
+    """Return both conversations from their first turn that differs."""
+    current, proposed = _conversation(old, stage), _conversation(new, stage)
+    is_hidden = any(case._is_private(stage) for case in (old, new) if case)  # such turns would only look equal
+    shared = 0
+    for one, other in zip(current.turns, proposed.turns, strict=False):
+        if is_hidden or _content_of(one) != _content_of(other):
+            break
+        shared += 1
+    return {
+        "run": "",
+        "node": stage,
+        "item": None,
+        "title": stage,
+        "thread": page.thread(current, f"{stage} current ", shared),
+        "rewind": {
+            "id": "",
+            "shared": page.beginning(current, f"{stage} current ", shared),
+            "thread": page.thread(proposed, f"{stage} proposed ", shared),
+            "is_over": True,
+        },
+        "rewinds": [],
+        "unmarked": "",
+    }
+
+
+def _conversation(case: Case | None, stage: str) -> RecordedConversation:
+    if case is None or stage not in (*case.finished, case.stage):
+        return RecordedConversation(title=stage, turns=[], notes=("This side has no record of this stage.",))
+    return replace(ConversationReader(stage).read(case.view, case.key), result="")  # results have their own table

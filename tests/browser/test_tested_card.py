@@ -1,0 +1,58 @@
+"""A queue's proposal is tested, read and approved by clicks."""
+
+from contextlib import closing
+
+import httpx
+import pytest
+from playwright.sync_api import expect
+
+import hexdag_lab as hx
+from hexdag_lab.testing.endpoint import ToolCall
+from tests.model_calls.billing import ask, body_of
+from tests.queues.test_tested_proposals import answer_to, refund
+from tests.queues.test_tested_proposals import shop as shop
+from tests.queues.walking import ME
+
+from .conftest import Serving
+
+pytestmark = pytest.mark.timeout(240)
+
+
+@hx.node(each="tickets")
+def solve(ticket, book, url, rule="lax"):
+    asked = body_of("look it up", tools=[{"type": "function", "function": {"name": "search"}}])
+    call = httpx.post(f"{url}/chat/completions", json=asked, verify=False).json()["choices"][0]["message"]
+    asked["messages"] += [call, {"role": "tool", "tool_call_id": call["tool_calls"][0]["id"], "content": "found"}]
+    httpx.post(f"{url}/chat/completions", json=asked, verify=False)
+    answer = ask(url, f"{rule}: {ticket}")
+    if answer == "pay":
+        refund(book, ticket)
+    return f"We {answer} today"
+
+
+def answer_after_search(prompt):
+    if "found" in prompt:
+        return "noted"
+    return ToolCall("search") if prompt == "look it up" else answer_to(prompt)
+
+
+def test_a_proposal_is_tested_after_a_warning_and_its_cases_are_read_side_by_side(shop, pages):
+    shop.script = answer_after_search
+    proposal = shop.open(stage=solve).rate().propose("strict")
+    with closing(Serving(shop.lab, {"t": ME})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Review&proposal={proposal.id}")
+        test = page.get_by_role("region", name="Test", exact=True)
+        test.get_by_role("button", name="Test on 6 past cases").click(timeout=90_000)
+        expect(test.get_by_role("alert")).to_contain_text("search")
+        assert proposal.last_test is None
+        expect(page.get_by_text("Work thrown away").or_(page.get_by_text("Try it"))).to_have_count(0)
+        test.get_by_role("button", name="Test anyway").click()
+        test.get_by_role("button", name="Read them").first.click(timeout=90_000)
+        expect(test.locator("del, ins")).to_have_text(["pay", "refuse"])
+        expect(test.get_by_role("group", name="v1, asked again")).to_contain_text("refund(")
+        expect(test.get_by_role("group", name="proposed")).to_contain_text("strict: old mug")
+        expect(test).not_to_contain_text("look it up")  # both sides share it
+        page.get_by_role("button", name="Approve").click()
+        expect(page.locator(".outlook")).to_contain_text("as v2")
+        expect(test).to_have_attribute("data-status", "ended")
+        assert pages.errors == []
