@@ -421,6 +421,7 @@ class Lab:
         concurrency: int | None = None,
         inputs: Mapping[str, Any] | None = None,
         tests: Sequence[Callable[..., Any]] | None = None,
+        allow: Sequence[str] | None = None,
         budget: Budget | Amount | None = None,
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
@@ -440,6 +441,7 @@ class Lab:
             inputs: Values for parameters that no node fills. A dict for the source is added as cases.
             tests: Functions that say whether a case is right. Their parameters name stages, the source or `actions`.
                 They run on all done cases, also on earlier ones, and in the tests of proposals.
+            allow: The hosts that may get any request while a proposal is tested, as in a dry run.
             budget: As in `start`. An existing queue keeps its own, and warns if this differs.
             policy: Whose votes decide a change. An existing queue keeps its own too.
             tool_policy: Whose votes decide the calls of tools that need approval.
@@ -454,7 +456,7 @@ class Lab:
         connection, state = self._connection, self._state_of_queue(name, dag)
         graph = state.dag if dag is None else with_current_code(dag)
         old = None if state.queue is None else state.queue.terms
-        terms = checked_terms(graph, old, source=source, every=every, concurrency=concurrency)
+        terms = checked_terms(graph, old, source=source, every=every, concurrency=concurrency, allow=allow)
         given = {composed(key): value for key, value in (inputs or {}).items()}
         shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)
         cases = keyed_cases(given.pop(terms.source, {}))

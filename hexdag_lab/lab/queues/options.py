@@ -14,6 +14,7 @@ from ...core.dag.node import NodeRef, name_of
 from ...core.machine.queues.graph_rules import find_source, graph_problem
 from ...core.machine.state import RunState
 from ...core.runs.cases import QueueTerms
+from ...core.runs.dry_run import hosts_in
 from ..inputs import missing_inputs
 from ..notebook.live_graph import LiveGraph
 from ..results import warn_user
@@ -34,7 +35,13 @@ def warn_of_real_followers(name: str) -> None:
 
 
 def checked_terms(
-    dag: Dag, old: QueueTerms | None, *, source: NodeRef | None, every: float | None, concurrency: int | None
+    dag: Dag,
+    old: QueueTerms | None,
+    *,
+    source: NodeRef | None,
+    every: float | None,
+    concurrency: int | None,
+    allow: object,
 ) -> QueueTerms:
     """Return the terms for a graph. An option that is not given stays as it was."""
     if concurrency is not None and (type(concurrency) is not int or concurrency < 1):
@@ -51,7 +58,8 @@ def checked_terms(
         fix = f"add a node {terms.source} that returns the cases as a dict, or leave out every= and call add"
         raise Refused(f"every= polls a node, but {terms.source!r} is an input", rule="queue", fix=fix)
     every = terms.every if every is None else float(every)
-    return replace(terms, every=every, concurrency=concurrency or terms.concurrency)
+    hosts = terms.allow if allow is None else hosts_in(allow)
+    return replace(terms, every=every, allow=hosts, concurrency=concurrency or terms.concurrency)
 
 
 def with_source(dag: Dag, inputs: Mapping[str, Any], source: str) -> dict[str, Any]:

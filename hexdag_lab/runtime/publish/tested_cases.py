@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from .run_view import RunView
 
 
-def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:
+def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:  # noqa: PT028
     """Return one run of a case; None if it has not ended. Its `view` has its steps and its conversations.
 
     Raises:
