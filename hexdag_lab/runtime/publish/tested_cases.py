@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 from itertools import zip_longest
-from typing import TYPE_CHECKING
 
 from ...core.dag.conflict import Conflict
 from ...core.machine.case_tests.results import test_of
@@ -21,9 +20,7 @@ from ...worker.maps.identity import ContentIds
 from .cases import Case
 from .latest_passes import entries_in
 from .past_cases import read_case
-
-if TYPE_CHECKING:
-    from .run_view import RunView
+from .run_view import RunView
 
 
 def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:  # noqa: PT028

@@ -12,7 +12,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.serial import dumps
 from ...core.base.wording import dollars, shortened
 from ...core.machine.case_tests.playback import Playback
-from ...core.machine.case_tests.state import Parting, StoredRun
+from ...core.machine.case_tests.state import ReplayPlan, StoredRun
 from ...core.machine.queues.archive import WholeCase, page_entry
 from ...core.machine.steps.record import StepEntry
 from ...core.runs.attempt import Task
@@ -50,7 +50,7 @@ class CaseRecording(NamedTuple):
 
     past: WholeCase
     questions: FrozenDict[Question] = FrozenDict()
-    planned: Parting = Parting()
+    planned: ReplayPlan = ReplayPlan()
     finds_parting: bool = False
     tools: frozenset[str] = frozenset()
     rating: Rating | None = None

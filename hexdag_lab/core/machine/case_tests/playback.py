@@ -15,7 +15,7 @@ from ...runs.steps import StepEnd, StepGrant, StepIntent, StepPlace
 from ..model_calls.ledger import CallEntry
 from ..queues.archive import WholeCase
 from ..steps.record import PassProgress, ScopeRecord, StepEntry
-from .state import Parting
+from .state import ReplayPlan
 
 UNREADABLE = "a part of its recording was pruned, or cannot be read"
 
@@ -29,7 +29,7 @@ class Playback:
     """
 
     def __init__(
-        self, past: WholeCase, questions: FrozenDict[Question], planned: Parting, *, finds_parting: bool
+        self, past: WholeCase, questions: FrozenDict[Question], planned: ReplayPlan, *, finds_parting: bool
     ) -> None:
         self._past, self._questions = past, questions
         self._planned, self._finds_parting = planned, finds_parting
@@ -49,8 +49,8 @@ class Playback:
         self.is_fresh = self.has_read_today = False
 
     @property
-    def parting(self) -> Parting:
-        return Parting(tuple(sorted(set(self._replayed.values()))), tuple(sorted(self._changed_lookups)))
+    def parting(self) -> ReplayPlan:
+        return ReplayPlan(tuple(sorted(set(self._replayed.values()))), tuple(sorted(self._changed_lookups)))
 
     @property
     def outage(self) -> str:

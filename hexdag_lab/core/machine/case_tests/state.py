@@ -14,7 +14,7 @@ from ...runs.value import Kept
 
 
 @record
-class Parting:
+class ReplayPlan:
     """Where a run leaves the recording of its case.
 
     Attributes:
@@ -41,8 +41,8 @@ class StoredRun:
     page: Kept | None = None
     large_values: tuple[Kept, ...] = ()
     pickles: FrozenDict[Kept] = FrozenDict()
-    planned: Parting = Parting()
-    parting: Parting = Parting()
+    planned: ReplayPlan = ReplayPlan()
+    parting: ReplayPlan = ReplayPlan()
     is_fresh: bool = False
 
 
@@ -58,7 +58,7 @@ class PastCase(NamedTuple):
     key: str
     role: CaseRole
     criteria: str
-    parting: Parting = Parting()
+    parting: ReplayPlan = ReplayPlan()
     current: tuple[StoredRun, ...] = ()
     proposed: tuple[StoredRun, ...] = ()
     losses: int = 0
