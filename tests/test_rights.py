@@ -262,6 +262,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "rewind": [{"run": "r", "node": "fit", "item": None, "step": ""}],
     "tell": [{"agent": "planner", "text": "hello"}],
     "answer": [ANSWER],
+    "rate": [{"key": "T0", "value": "good"}],
     "case": [{"verb": "cancel", "key": "T1"}],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
     "stop_study": [{"study": "r~s1"}],

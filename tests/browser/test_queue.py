@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 from playwright.sync_api import expect
 
+from tests.runtime.kit import until
 from tests.views.test_queue_screens import desk as desk
 from tests.views.test_queue_screens import lab as lab
 
@@ -52,12 +53,14 @@ def test_cases_are_sorted_exported_and_cancelled_on_a_phone(lab, desk, pages):
 
 def test_a_report_lists_the_failed_cases_and_the_newest(desk, pages, tmp_path):
     desk.add({"T4": "thanks"}, done=True)
+    desk.rate("T1", "good", "<i>kind</i>")
     file = desk.report(tmp_path / "desk.html")
     assert "hunter2" not in file.read_text("utf-8")
     page = pages.open(file.as_uri())
     expect(page.locator("#head")).to_contain_text("4 cases: 1 asking")
     rows = page.locator(".saved-items tbody tr")
     expect(rows).to_contain_text(["no such order", "thanks", "<b>torn</b>", "We have paid 12"])
+    expect(rows.last).to_contain_text("note: <i>kind</i>")
     assert pages.errors == []
 
 
@@ -83,3 +86,49 @@ def test_a_change_is_approved_in_a_cell_and_taken_into_the_notebook(open_noteboo
         cells.nth(number).locator(".cm-content").click()
         page.keyboard.press("Shift+Enter")
     expect(cells.nth(2).locator(".jp-OutputArea")).to_have_text("Queue desk runs v2.")
+
+
+def test_cases_are_rated_by_keys_and_corrected_without_code(lab, desk, pages):
+    desk.inbox()[0].vote("dana", "approve")
+    until(lambda: desk.cases["T2"].state == "done")
+    with closing(Serving(lab, {"t": "dana"})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Run")
+        page.locator(".item-grid tbody th").first.click(timeout=90_000)
+        page.get_by_role("region", name="Case T3", exact=True).wait_for()
+        page.keyboard.type("b<b>gone</b>\n")
+        page.get_by_role("region", name="Case T2", exact=True).wait_for()
+        page.keyboard.press("g")
+        case = page.get_by_role("region", name="Case T1", exact=True)
+        case.get_by_role("button", name="Strike out").click()
+        expect(case).to_contain_text("Should not have happened")
+        case.get_by_label("Result of triage").get_by_role("button", name="Correct").click()
+        case.get_by_label("amount").fill("0")
+        page.keyboard.press("Enter")
+        expect(case.get_by_role("button", name="Change this rating")).to_have_count(2)
+        page.keyboard.type("used for months")
+        case.get_by_role("button", name="Close").click()
+        expect(page.locator(".item-grid tbody tr")).to_contain_text(
+            ["✕ bad <b>gone</b>", "✓ good", "used for months"], use_inner_text=True
+        )
+        assert desk.ratings["T1"].expect == {"refund": None, "triage": {"amount": 0}}
+        assert pages.errors == []
+
+
+@pytest.mark.slow
+def test_the_keys_that_rate_do_not_reach_jupyterlab(open_notebook):
+    page = open_notebook(
+        "import hexdag_lab as hx\nlab = hx.Lab(pool='inline', store='memory://')",
+        "@hx.node(each='tickets')\ndef solve(ticket):\n    return 'mine'",
+        "desk = lab.queue('desk', hx.Dag.of(solve))\ndesk.add(dict(T1='a', T2='b', T3='c'))\ndesk.wait()\ndesk",
+    )
+    for number in range(3):
+        run_cell(page, number)
+    page.locator(".item-grid tbody th").first.click(timeout=90_000)
+    cells = page.locator(".jp-Cell").count()
+    for key, typed in {"T3": "badd a box\n", "T2": "g", "T1": "b\n"}.items():
+        page.get_by_role("region", name=f"Case {key}", exact=True).wait_for()
+        page.keyboard.type(typed)
+    page.locator(".item-grid:focus").wait_for()
+    page.keyboard.press("Escape")
+    expect(page.locator(".item-grid tbody tr")).to_contain_text(["add a box", "✓ good", "✕ bad"])
+    expect(page.locator(".jp-Cell")).to_have_count(cells)

@@ -10,6 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.runtime.publish import cases
+from hexdag_lab.views.model import replay
 from hexdag_lab.views.model.item_table import PAGE
 from hexdag_lab.views.model.queue_panel import queue_head
 from hexdag_lab.views.render import terminal
@@ -297,3 +298,23 @@ def test_the_header_warns_of_a_version_until_it_can_be_loaded(lab, tmp_path):
     file.touch()
     desk.wait()
     assert warnings_of(desk) == []
+
+
+def test_the_header_and_the_card_say_what_waits(screen):
+    assert screen.parts["run"]["word"] == "1 refund call waits for you"
+    assert screen.parts["decisions"][0]["calls"]["rows"][0]["noun"] == "case"
+
+
+def test_a_search_finds_the_name_of_a_tool(desk):
+    assert keys_of(CasePages(), desk, search="Refund") == ["T2", "T1"]
+
+
+@pytest.mark.parametrize("is_long", [False, True])
+def test_history_and_story_say_when_they_lack_early_events(screen, monkeypatch, is_long):
+    if is_long:
+        monkeypatch.setattr(replay, "MAX_QUEUE_EVENTS", 3)
+        monkeypatch.setattr(replay, "RECENT", 3)
+    screen.go(node="solve", tab="Story", pane="History")
+    until(lambda: "story" in screen.parts["more"] and "is_cut" in screen.parts["pane"])
+    assert screen.parts["pane"]["is_cut"] == is_long
+    assert ("Only the latest events are shown." in screen.parts["more"]["story"]) == is_long

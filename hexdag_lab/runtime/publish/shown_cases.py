@@ -33,12 +33,19 @@ def shown_actions(case: Case) -> list[RecordedStep]:
 
 def shows_text(case: Case, search: str) -> bool:
     """Whether the table has this casefolded text for a case."""
-    if case._matches(search):
+    if case._matches(search) or _has_tool(case, search):
         return True
     stored = (case.row.value, *(end.value for end in case.row.results.values()))
     if all(kept is None or kept.codec in DATA_CODECS for kept in stored):
         return False
     return any(search in shown_text(value).casefold() for value in (shown_value(case), *shown_results(case).values()))
+
+
+def _has_tool(case: Case, search: str) -> bool:
+    """The steps of an archived case are slow to read, so only for a text that is in the name of some tool."""
+    steps = case._view.state.steps
+    tools = {name for stage in case.stages for name in steps.of_node(stage).marked if search in name.casefold()}
+    return bool(tools) and any(case.view.state.steps.entries[id_].intent.name in tools for id_ in case.row.steps)
 
 
 def _load(case: Case, kept: Kept | None, text: str, max_bytes: float) -> Any:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import islice
 from math import inf
@@ -12,12 +12,14 @@ from typing import Any
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.base.wording import dollars, shortened
+from ...core.runs.ratings import CaseCheck
 from ...runtime.publish.cases import MAX_SHOWN as MAX_LOADED
 from ...runtime.publish.cases import Case, CaseList
 from ...runtime.publish.item_cells import ABSENT, leaves
 from ...runtime.publish.shown_cases import shown_actions, shown_results, shown_value
 from ...runtime.publish.step_list import RecordedStep
-from .item_data import CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
+from .case_rating import rating_data
+from .item_data import CaseCheckLine, CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
 from .item_fields import MAX_CELL, cell_text, opened_fields
 from .item_table import column_id, csv_cell, masked_cell
 from .items import MAX_SAVED
@@ -39,7 +41,9 @@ def case_row(case: Case) -> ItemTableRow:
         "actions": _actions(case),
         "cost": dollars(case.cost) if case.cost else "",
         "version": f"v{case.version}" if case.version else "",
+        "rating": "bad?" if case.offered_rating else "",
     }
+    cells |= _review_cells(case)
     cells |= {id_: cell_text(cell, id_) for id_, cell in _fields(case, MAX_COLUMNS).items()}
     return {
         "position": case.row.number,
@@ -51,6 +55,28 @@ def case_row(case: Case) -> ItemTableRow:
         "old_version": None,
         "added_at": case.added_at,
     }
+
+
+def _review_cells(case: Case) -> dict[str, str]:
+    cells = {f"test.{name}": _check_text(check) for name, check in case.checks.items()}
+    if rating := case.rating:
+        cells["rating"] = "✓ good" if rating.value == "good" else "✕ bad"
+        cells["note"] = cell_text(case.review_cells().get("note", ""))
+    return cells
+
+
+def _check_text(check: CaseCheck) -> str:
+    sign = {True: "✓ ", False: "✕ ", None: ""}[check.passed]
+    why = f": {check.why}" if check.why else ""
+    return safe_line(f"{sign}{check}{why}")
+
+
+def _check_lines(case: Case) -> list[CaseCheckLine]:
+    labels = case.view.cases.test_labels
+    return [
+        {"text": f"{safe_line(labels[name])} {_check_text(check)}", "passed": check.passed}
+        for name, check in case.checks.items()
+    ]
 
 
 def _progress(case: Case) -> str:
@@ -102,6 +128,8 @@ def sort_value(case: Case, column: str) -> Any:
     """Return what a case is sorted by. A secret is masked first, or the order would give it away."""
     if column in ("key", "cost", "version", "error"):
         return getattr(case, column)
+    if column.startswith(("rating", "note", "test.")):
+        return _review_cells(case).get(column)
     if column == "age":
         return -case.added_at
     if column == "stage":
@@ -124,8 +152,9 @@ def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int) -> list[l
         if size > max_size:
             return []
     ids = dict.fromkeys(id_ for record in records.values() for id_ in record)
-    fields = [id_ for part in ("value", "result") for id_ in ids if id_.startswith(part)]
+    fields = [id_ for part in ("value", "result") for id_ in ids if id_.partition(".")[0] == part]
     heads = ["key", "state", "stage", *fields, "error", "actions", "cost", "version", "flagged", "added_at"]
+    heads += [id_ for id_ in ids if id_ not in heads]  # the rating and the tests
     rows = [[csv_cell(records[key].get(head)) for head in heads] for key in keys]
     return [heads, *rows]
 
@@ -142,13 +171,14 @@ def _csv_record(case: Case) -> dict[str, Any]:
         "version": case.version,
         "flagged": case.is_flagged,
         "added_at": datetime.fromtimestamp(case.added_at, UTC).isoformat(timespec="seconds"),
+        **case.review_cells(),
     }
 
 
 def saved_cases(cases: CaseList) -> dict[str, Any]:
-    """Return the newest failed cases and the newest others for a report, each with its last result."""
-    failed = cases.page(only="failed", size=MAX_SAVED).cases
-    others = [case for case in cases.page(size=MAX_SAVED).cases if case.state != "failed"]
+    """Return the newest cases for a report, each with its last result. Those that went wrong come first."""
+    pages = (cases.page(only=only, size=MAX_SAVED) for only in ("failed", "bad", "fails_test", ""))
+    chosen = {case.key: case for page in pages for case in page.cases}
     rows = [
         {
             "key": safe_line(case.key),
@@ -157,13 +187,14 @@ def saved_cases(cases: CaseList) -> dict[str, Any]:
             "item": cell_text(shown_value(case)),
             "result": cell_text(next(reversed(shown_results(case).values()), ABSENT)),
             "failure": _failure(case),
+            "review": [safe_line(f"{name}: {text}") for name, text in case.review_cells().items() if text],
         }
-        for case in failed + others
+        for case in chosen.values()
     ]
     return {"total": len(cases), "rows": rows}
 
 
-def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery) -> list[ItemColumn]:
+def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[str, str]) -> list[ItemColumn]:
     """Return the columns of a page. Of the results, only those of the selected stage are shown at first."""
     stage, sort = query["node"], query.get("sort", "")
     filled = dict.fromkeys(id_ for row in rows for id_, text in row["cells"].items() if text)
@@ -177,9 +208,10 @@ def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery) -> list[ItemCol
 
     other_than_key = {id_ for row in rows for id_, text in row["cells"].items() if text != row["key"]}
     shown = first_below("value") + first_below(f"result.{stage}")
-    shown += [sort, "actions", "version", "age"]
+    shown += [sort, "actions", "version", "rating"]
+    reviews = {"rating": "rating", "note": "note"} | {f"test.{name}": label for name, label in tests.items()}
     if query.get("opened") is None:  # an opened case needs their room, and shows its own
-        shown += ["error", "cost"]
+        shown += ["error", "cost", "age", *reviews]
     columns = [ItemColumn(id="stage", head="stage", part="change", is_number=False, is_shown=True)]
     for id_ in below("value") + below("result"):
         head = id_.partition(".")[2] or id_
@@ -188,6 +220,9 @@ def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery) -> list[ItemCol
         if id_ in filled or id_ == "age":  # the page computes the age, which changes without an event
             is_number = id_ not in ("actions", "error")
             columns.append(ItemColumn(id=id_, head=id_, part="steps", is_number=is_number, is_shown=id_ in shown))
+    for id_, head in reviews.items():
+        if id_ in filled or id_ != "note":
+            columns.append(ItemColumn(id=id_, head=head, part="review", is_number=False, is_shown=id_ in shown))
     return columns
 
 
@@ -211,6 +246,8 @@ def opened_case(case: Case) -> OpenedItem:
             "key": case.key,
             "cost": dollars(case.cost) if case.cost else "",
             "stages": [_stage(case, name, name in with_steps) for name in case.stages],
+            "rating": rating_data(case),
+            "checks": _check_lines(case),
         },
     }
 

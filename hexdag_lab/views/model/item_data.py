@@ -26,7 +26,7 @@ class ItemColumn(TypedDict):
 
     id: str
     head: str
-    part: Literal["change", "item", "result", "steps"]
+    part: Literal["change", "item", "result", "steps", "review"]
     is_number: bool
     is_shown: bool
     empty: NotRequired[int]  # how many results lack this field
@@ -136,12 +136,48 @@ class CaseStage(TypedDict):
     has_steps: bool
 
 
+class RatedField(TypedDict):
+    """`expected` is null unless the rating names this field."""
+
+    name: str
+    text: str
+    expected: str | None
+    is_editable: bool
+
+
+class RatedPartData(TypedDict):
+    """A call of `tool`, or else the result of `stage`. A call that has not run has no stage."""
+
+    id: str
+    stage: str
+    tool: str
+    is_struck: bool
+    fields: list[RatedField]
+
+
+class CaseRatingData(TypedDict):
+    """If `is_offered`, the note and the corrections are those of an approver, and nobody has rated the case."""
+
+    value: Literal["good", "bad"] | None
+    note: str
+    by: str
+    is_offered: bool
+    parts: list[RatedPartData]
+
+
+class CaseCheckLine(TypedDict):
+    text: str
+    passed: bool | None
+
+
 class OpenedCase(TypedDict):
     """`key` is exact, for requests."""
 
     key: str
     cost: str
     stages: list[CaseStage]
+    rating: CaseRatingData
+    checks: list[CaseCheckLine]
 
 
 class OpenedItem(TypedDict):

@@ -263,6 +263,17 @@ class DoCase(_Do):
     key: str
 
 
+class DoRate(_Do):
+    """Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is."""
+
+    act: Literal["rate"]
+    key: str
+    value: Literal["good", "bad"] | None
+    note: NotRequired[str]
+    part: NotRequired[str]
+    texts: NotRequired[dict[str, str] | None]
+
+
 class DoRerun(_Do):
     """Rerun a finished node."""
 
@@ -406,6 +417,7 @@ DoMessage = (
     | DoTell
     | DoRetry
     | DoCase
+    | DoRate
     | DoRerun
     | DoStale
     | DoRevert

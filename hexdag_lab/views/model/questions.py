@@ -14,7 +14,7 @@ from ...core.machine.steps.record import StepEntry
 from ...core.runs.question import WAS_DONE, Question
 from . import wording
 from .call_fields import argument_data, injected_fields
-from .tool_calls import MAX_NAME, MAX_ROWS, item_name
+from .tool_calls import MAX_NAME, MAX_ROWS, item_name, item_noun
 from .tool_data import DoubtedCall
 
 
@@ -43,11 +43,12 @@ class QuestionCard(NamedTuple):
     seen: int
     item: str = ""
     result_with: str = ""
+    noun: str = "item"
 
     @property
     def asker(self) -> str:
         """Its node, or "item 17 of solve"."""
-        return f"item {self.item} of {self.node}" if self.item else self.node
+        return f"{self.noun} {self.item} of {self.node}" if self.item else self.node
 
     def countdown(self, now: float) -> str:
         """What counts at the deadline, and when: "no" counts in 2 min; empty without a deadline."""
@@ -65,7 +66,7 @@ def question_card(state: RunState, question: Question, viewer: str = "") -> Ques
         question.id, state.run, question.node, text, tuple(map(str, ask.options)),
         json.dumps(_example(json.loads(ask.form)), ensure_ascii=False) if ask.form else "",
         to, viewer in to, tuple(notes), wording.clean(ask.default or "", 80), question.due, question.number,
-        item_name(ask.item), WAS_DONE if ask.takes_result else "",
+        item_name(ask.item), WAS_DONE if ask.takes_result else "", item_noun(state, question.node),
     )  # fmt: skip
 
 
@@ -109,6 +110,7 @@ def _doubted_call(step: StepEntry, at: float, *, may_read: bool) -> DoubtedCall:
         "id": step.id,
         "tool": wording.clean(intent.name, MAX_NAME),
         "item": item_name(intent.place.item),
+        "noun": "case" if intent.place.stage else "item",
         "arguments": argument_data(step.arguments) if may_read else None,
         "injected": injected_fields(intent.injected) if may_read else [],
         "at": at,

@@ -13,12 +13,14 @@ from ...core.machine.queues.state import QueueState
 from ...core.machine.queues.table import graph_of, queue_of
 from ...core.machine.queues.troubles import troubles
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
 from ...core.runs.budget import DAY
 from . import wording
 from .calls import money_today
 from .item_data import QueueHead
 
 MAX_WARNING = 500  #: characters
+MAX_COUNTED = 100  #: decisions in the header, since it takes a tally to tell whom each waits for
 FLAG_ADVICE = "If each message is a case of its own, put the message's id into the key."
 
 
@@ -39,6 +41,15 @@ def queue_head(state: RunState) -> QueueHead:
         "polled_at": queue.polls.read_at,
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
+
+
+def waiting_line(waiting: list[Proposal]) -> str:
+    """Return "2 refund calls wait for you"."""
+    if len(waiting) > MAX_COUNTED:
+        return f"Over {MAX_COUNTED} decisions wait for you"
+    kinds = {f"{wording.clean(one.call.name, 30)} call" if one.call else "proposal" for one in waiting}
+    kind = kinds.pop() if len(kinds) == 1 else "decision"
+    return f"{counted(len(waiting), kind)} {'waits' if len(waiting) == 1 else 'wait'} for you"
 
 
 def _count_since(queue: QueueState, since: float) -> int:

@@ -6,6 +6,7 @@ import heapq
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 from typing import Any
 
 from ...core.base.field_types import full_repr
@@ -35,7 +36,7 @@ from .calls import money_line
 from .changed_lines import changed_lines
 from .decision import heading
 from .items import progress_line
-from .queue_panel import queue_head, stage_counts, with_stage_states
+from .queue_panel import MAX_COUNTED, queue_head, stage_counts, waiting_line, with_stage_states
 from .shown_diff import between
 from .tool_calls import is_about_call, is_person
 
@@ -130,9 +131,10 @@ def failures(state: RunState) -> list[dict[str, str]]:
 
 
 def _word(state: RunState, viewer: str) -> str:
-    needed = (needed_for(state, state.proposals[id_], viewer).names for id_ in state.open)
-    if viewer and any(viewer in names for names in needed):
-        return "Waits for you"
+    proposals = (state.proposals[id_] for id_ in state.open)
+    waiting = (proposal for proposal in proposals if viewer in needed_for(state, proposal, viewer).names)
+    if viewer and (first := next(waiting, None)) is not None:
+        return "Waits for you" if state.queue is None else waiting_line([first, *islice(waiting, MAX_COUNTED)])
     if state.lacks_plan and state.discussion.open:
         return "Planning"
     voted_on = any(state.proposals[id_].state is ProposalState.OPEN for id_ in state.open)
@@ -243,7 +245,8 @@ def history(
             told.append({"seq": event.seq, "at": event.at, "text": wording.clean(text, 300)})
             if len(told) == MOST_EVENTS:
                 break
-    return {"versions": versions, "refused": refused, "events": told, "objective": objective}
+    is_cut = len(told) == MOST_EVENTS or len(events) < state.seq
+    return {"versions": versions, "refused": refused, "events": told, "is_cut": is_cut, "objective": objective}
 
 
 def _edited_line(state: RunState, number: int) -> str:

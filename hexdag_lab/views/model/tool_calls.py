@@ -15,6 +15,7 @@ from ...core.machine.proposals.call_ballots import why_not_editable, why_not_for
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.proposals.tool_voters import is_left_to_agents, visible_to
 from ...core.machine.proposals.tool_votes import approvers
+from ...core.machine.queues.table import is_stage
 from ...core.machine.state import RunState
 from ...core.proposals.corrections import editable_arguments
 from ...core.proposals.proposal import Proposal, ProposalState
@@ -137,6 +138,10 @@ def heading_of(proposals: Sequence[Proposal]) -> str:
     return text if len(proposals) == 1 else f"{text}, {len(proposals):,} times"
 
 
+def item_noun(state: RunState, node: str) -> str:
+    return "case" if is_stage(state, node) else "item"
+
+
 def item_name(item: object) -> str:
     return "" if item is None else clean(str(item), MAX_NAME)
 
@@ -161,6 +166,7 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
     return {
         "id": proposal.id,
         "item": item_name(call.item),
+        "noun": item_noun(state, call.node),
         "arguments": _arguments(proposal, may_edit=not why_no_edit),
         "injected": injected_fields(call.injected),
         "at": proposal.at,

@@ -41,6 +41,7 @@ class InboxRow(TypedDict):
     Attributes:
         id: That of its proposal, or else of its step.
         item: Empty outside a map.
+        noun: What its item is called: "case" in a queue.
         item_fields: That item, while the call waits and if screens may show it.
         arguments: Null if the viewer may not read them.
         injected: What a framework hands to the tool besides them.
@@ -49,6 +50,7 @@ class InboxRow(TypedDict):
 
     id: str
     item: str
+    noun: str
     item_fields: NotRequired[list[FieldData]]
     arguments: list[ArgumentData] | None
     injected: list[FieldData]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from ...core.base.errors import StoreUnavailable
@@ -19,6 +20,8 @@ from ..model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
 from ..model.item_table import PAGE, csv_name
 from ..model.messages import ShownParts
 from .item_pages import MAX_CSV, csv_text, export_remark
+
+FILTERS = {"flagged": "Flagged", "rated": "Rated", "fails_test": "Fails a test"}
 
 
 class CasePages:
@@ -40,13 +43,13 @@ class CasePages:
             "first": 0,
             "size": PAGE,
             "total": 0,
-            "columns": case_columns([], query),
+            "columns": case_columns([], query, {}),
             "rows": [],
             "states": view.cases.counts,
             "tools": {},
             "changed": None,
             "actions": None,
-            "filters": {"flagged": f"Flagged {queue.changed:,}"} if queue.changed else {},
+            "filters": _filters(view, wanted.only),
             "dry_run": dry_run_note(view.state),
             "notes": [],
             "is_queue": True,
@@ -72,7 +75,7 @@ class CasePages:
         table.update({"first": first, "total": page.total})
         self._rows = {case.key: self._row(view, case) for case in page.cases}
         table["rows"] = [row for _, row in self._rows.values()]
-        table["columns"] = case_columns(table["rows"], query)
+        table["columns"] = case_columns(table["rows"], query, view.cases.test_labels)
 
     def _page(self, view: RunView, query: ItemQuery, first: int) -> CasePage:
         wanted = self._selection.wanted
@@ -103,11 +106,16 @@ class CasePages:
         state = view.state
         row = queue_of(state).case(case.key)  # `case.row` would read the archive
         assert row is not None
-        made_of = state.version, row, [state.steps.entries[id_].state for id_ in row.steps]
+        made_of = state.version, row, case.rating, case.checks, [state.steps.entries[id_].state for id_ in row.steps]
         known = self._rows.get(case.key)
         if known is not None and known[0] == made_of:
             return known
         return made_of, case_row(case)
+
+
+def _filters(view: RunView, chosen: str) -> dict[str, str]:
+    counts = {"flagged": queue_of(view.state).changed, **view.cases.review_counts}
+    return {only: f"{label} {counts[only]:,}" for only, label in FILTERS.items() if counts[only] or only == chosen}
 
 
 class _CaseQuery(NamedTuple):
@@ -118,7 +126,7 @@ class _CaseQuery(NamedTuple):
 
 def _case_query(query: ItemQuery) -> _CaseQuery:
     only = query.get("only", "")
-    if only not in (*STATES, "flagged"):
+    if only not in (*STATES, *FILTERS):
         only = ""
     return _CaseQuery(only, query.get("search", "").strip().casefold(), query.get("sort", ""))
 
@@ -149,15 +157,31 @@ class _CaseSelection:
 
     def _changed(self, queue: QueueState) -> Iterable[int]:
         seen = self._seen
-        if seen is None:
+        if seen is None or [column.test for column in seen.tests] != [column.test for column in queue.tests]:
+            self._found.clear()
             return range(queue.total)
         if seen.changed != queue.changed and self.wanted.only == "flagged":  # that may be an archived case
             return range(max(seen.total, queue.total))
-        rows = (queue.case(key) for key, _, _ in queue.cases.diff(seen.cases))
+        rows = (queue.case(key) for key, _, _ in (*queue.cases.diff(seen.cases), *queue.ratings.diff(seen.ratings)))
         fewer, more = sorted((seen.total, queue.total))  # the screen can also go back in time
-        return sorted({row.number for row in rows if row is not None}.union(range(fewer, more)))
+        numbers = {row.number for row in rows if row is not None}
+        return sorted(numbers.union(range(fewer, more), _tested_since(seen, queue)))
 
     def _matches(self, case: Case) -> bool:
         only, search, _ = self.wanted
-        is_chosen = case.is_flagged if only == "flagged" else only in ("", case.state)
-        return is_chosen and (not search or shows_text(case, search))
+        return _is_chosen(case, only) and (not search or shows_text(case, search))
+
+
+def _is_chosen(case: Case, only: str) -> bool:
+    if only == "rated":
+        return case.rating is not None
+    if only == "fails_test":
+        return False in case.tests.values()
+    return case.is_flagged if only == "flagged" else only in ("", case.state)
+
+
+def _tested_since(seen: QueueState, queue: QueueState) -> Iterator[int]:
+    for old, new in zip(seen.tests, queue.tests, strict=True):
+        if old is not new:
+            marks = enumerate(zip_longest(old.marks, new.marks))
+            yield from (number for number, (before, after) in marks if before != after)

@@ -22,7 +22,7 @@ from .workbench import SendToPage
 class ItemsPart(ConversationPart):
     """The items of `node`, or else of the map that it is asked for, or else of the run's first map."""
 
-    actions = (*ConversationPart.actions, "case")
+    actions = (*ConversationPart.actions, "case", "rate")
 
     def __init__(self, user: UserSession, run: Run, send: SendToPage, *, node: str = "") -> None:
         super().__init__(user, run, send, warning="")

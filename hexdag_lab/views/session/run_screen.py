@@ -258,7 +258,10 @@ class RunScreen:
         if not self.node or self.tab not in ("Code", "Story"):
             return {}
         if self.tab == "Story":
-            return {"story": story(moment.events, self.node, replay_notes(view, self.node))[-300:]}
+            lines = story(moment.events, self.node, replay_notes(view, self.node))
+            if len(lines) > run_panel.MOST_EVENTS or len(moment.events) < moment.state.seq:
+                lines = ["Only the latest events are shown.", *lines[-run_panel.MOST_EVENTS :]]
+            return {"story": lines}
         try:
             return {"code": self.run.source(self.node)}
         except (HexdagError, OSError) as error:

@@ -29,6 +29,7 @@ from ...lab.proposal import Voted
 from ...lab.queue import Queue
 from ...lab.run_index import GOING_ON
 from ..model import messages, tally
+from ..model.case_rating import edited_expect, kept_note
 from ..model.drafts import SETTLED, offered
 from ..model.questions import typed_result
 from ..model.tool_calls import has_objected, is_unreadable
@@ -348,6 +349,18 @@ def _steer_case(user: UserSession, run: Run, m: messages.DoCase) -> str:
     return user.act(f"{verb} a case", lambda by: steer(by=by, items=[str(m["key"])]))
 
 
+def _rate(user: UserSession, run: Run, m: messages.DoRate) -> str:
+    if user.identity is None:
+        return NOT_SIGNED_IN.format("rate a case")
+    if not isinstance(run, Queue):
+        return f"{run.id} is no queue, so it has no cases to rate"
+    case, value = run.cases.find(m["key"]), m["value"]
+    note = m.get("note", kept_note(case, value))
+    expect = edited_expect(case, m.get("part"), m.get("texts")) if value == "bad" else None
+    run.rate(case.key, value, note, expect, by=user.viewer, via=user.identity.via)
+    return ""
+
+
 def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
     # Voters see only the old error and unchanged code.
     reason = "retry with the same code: the cause may be fixed outside it, such as a key, a server or a file"
@@ -496,7 +509,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
-    "change": _change, "tell": _tell, "case": _steer_case,
+    "change": _change, "tell": _tell, "case": _steer_case, "rate": _rate,
 }  # fmt: skip
 ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md
 

@@ -26,7 +26,7 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
       ...page.columns.map(({ id, part }) => ({
         id,
         accessorFn: (row: ItemTableRow) => row.cells[id],
-        sortDescFirst: part === "steps",
+        sortDescFirst: part === "steps" || part === "review",
       })),
     ],
     getCoreRowModel: getCoreRowModel(),
@@ -45,23 +45,17 @@ export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<
   return table;
 }
 
-export function Grid({ page, query, ask, table }: GridProps) {
-  const box = useRef<HTMLDivElement>(null);
-  useClock(Boolean(page.is_queue));
-  const turnedBy = useRef(0); // the step of the arrow key that has turned the page
-  const columns = page.columns.filter(({ id }) => table.getColumn(id)?.getIsVisible());
-  const { search, only, tool, sort, descending } = page.query;
+const placeOf = ({ first, query: { search, only, tool, sort, descending } }: ItemTablePage) =>
+  [first, search, only, tool, sort, descending ? "down" : ""].join("\n");
+
+/** Returns a function that opens the next row or the one before, also on another page. */
+export function useStep({ page, query, ask }: GridProps) {
+  const turnedBy = useRef(0); // the step that has turned the page
   useEffect(() => {
-    box.current?.scrollTo({ top: 0 });
     if (turnedBy.current) ask({ opened: page.rows.at(turnedBy.current > 0 ? 0 : -1)?.position ?? null });
     turnedBy.current = 0;
-  }, [[page.first, search, only, tool, sort, descending ? "down" : ""].join("\n")]);
-  useEffect(() => revealOpened(box.current), [query.opened]);
-
-  const move = (event: KeyboardEvent) => {
-    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    if (!step) return;
-    event.preventDefault();
+  }, [placeOf(page)]);
+  return (step: number) => {
     const at = page.rows.findIndex((row) => row.position === query.opened);
     const next = page.rows[at < 0 ? 0 : at + step];
     const first = page.first + step * page.size;
@@ -71,6 +65,23 @@ export function Grid({ page, query, ask, table }: GridProps) {
       turnedBy.current = step;
       ask({ first });
     }
+  };
+}
+
+export function Grid({ page, query, ask, table, stepBy }: GridProps & { stepBy: (step: number) => void }) {
+  const box = useRef<HTMLDivElement>(null);
+  useClock(Boolean(page.is_queue));
+  const columns = page.columns.filter(({ id }) => table.getColumn(id)?.getIsVisible());
+  useEffect(() => {
+    box.current?.scrollTo({ top: 0 });
+  }, [placeOf(page)]);
+  useEffect(() => revealOpened(box.current), [query.opened]);
+
+  const move = (event: KeyboardEvent) => {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    stepBy(step);
   };
   const isEmptyQueue = page.is_queue && Object.keys(page.states).length === 0;
   const isAmbiguous = (head: string) => columns.filter((other) => other.head === head).length > 1;
@@ -169,6 +180,11 @@ function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
         </td>
       )}
       {of("steps").map(cell)}
+      {of("review").map(({ id }) => (
+        <td data-mark={id === "note" ? null : texts[id]?.[0]}>
+          <Clipped text={texts[id] ?? ""} />
+        </td>
+      ))}
     </>
   );
 }

@@ -8,7 +8,8 @@ import type { Acts, Go } from "../pages/actions.d.ts";
 import { Failure } from "../workbench/parts.js";
 import { ActionOfItem, ActionSummary } from "./changed_actions.tsx";
 import { Fields } from "./fields.tsx";
-import { type Ask, Grid, nounOf, tableOf } from "./grid.tsx";
+import { type Ask, Grid, nounOf, tableOf, useStep } from "./grid.tsx";
+import { CaseRating, rateByKey } from "./rating.tsx";
 import { CaseButtons, Stages } from "./stages.tsx";
 import { STATES, StateSign } from "./states.tsx";
 import { Toolbar } from "./toolbar.tsx";
@@ -35,12 +36,20 @@ function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) 
   };
   const props = { page, query, ask, table: tableOf(page, query, ask) };
   const isOpened = typeof query.opened === "number";
+  const stepBy = useStep(props);
+  const focusRows = () => box.current?.querySelector<HTMLElement>(".item-grid")?.focus({ preventScroll: true });
   const close = () => {
     ask({ opened: null });
-    box.current?.querySelector<HTMLElement>(".item-grid")?.focus({ preventScroll: true });
+    focusRows();
   };
-  const closeOnEscape = (event: KeyboardEvent) => {
+  const next = () => {
+    if (latest.current.opened !== parts.opened_item?.position) return; // the user has moved on already
+    stepBy(1);
+    focusRows();
+  };
+  const onKey = (event: KeyboardEvent) => {
     const target = event.target as HTMLElement;
+    if (parts.opened_item?.case && parts.opened_item.position === query.opened) rateByKey(event, box.current);
     if (event.key !== "Escape") return;
     const menu = target.closest(".item-toolbar details[open]");
     if (menu) menu.removeAttribute("open");
@@ -49,7 +58,7 @@ function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) 
   const isSearched = [page.query.search, page.query.tool].some(Boolean);
   const oldVersions = new Set(page.rows.flatMap((row) => (row.old_version ? [`v${row.old_version}`] : [])));
   return (
-    <div class="item-table" ref={box} onKeyDown={closeOnEscape}>
+    <div class="item-table" ref={box} onKeyDown={onKey}>
       {page.dry_run && <p class="dry-run">{page.dry_run}</p>}
       {page.actions && <ActionSummary of={page.actions} />}
       <Toolbar {...props} csv={parts.items_csv} />
@@ -64,22 +73,31 @@ function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) 
       )}
       <div class={isOpened ? "item-halves opened" : "item-halves"} data-tall={isOpened && parts.opened_item?.has_steps}>
         <div class="item-rows">
-          <Grid {...props} />
+          <Grid {...props} stepBy={stepBy} />
           <Pager page={page} of={`${nounOf(page)}s`} turn={(first) => ask({ first })} />
           {isSearched && page.total > 0 && page.total <= page.size && <p class="dim">{count(page.total)} found</p>}
         </div>
         {isOpened && parts.opened_item && (
-          <Opened key={parts.opened_item.position} of={parts.opened_item} page={page} close={close} acts={acts} />
+          <Opened
+            key={parts.opened_item.position}
+            of={parts.opened_item}
+            page={page}
+            close={close}
+            next={next}
+            acts={acts}
+          />
         )}
       </div>
     </div>
   );
 }
 
-type OpenedProps = { of: OpenedItem; page: ItemTablePage; close: () => void; acts: Acts | undefined };
+type OpenedProps = { of: OpenedItem; page: ItemTablePage; close: () => void; next: () => void; acts: Acts | undefined };
 
-function Opened({ of, page, close, acts }: OpenedProps) {
+function Opened({ of, page, close, next, acts }: OpenedProps) {
   const title = `${of.case ? "Case" : "Item"} ${of.key}`;
+  const isUnderWay = ["waiting", "running", "asking"].includes(of.state); // then its decision needs the room
+  const showsRating = !isUnderWay || Boolean(of.case?.rating.value) || of.case?.rating.is_offered;
   const hasChanged = of.result.some(({ before }) => before !== null);
   const heading = hasChanged ? `Result, changed since v${page.changed?.version}` : "Result";
   const subject = of.old?.has_conversation ? { item: of.old.position, version: of.old.version } : { item: of.position };
@@ -107,6 +125,7 @@ function Opened({ of, page, close, acts }: OpenedProps) {
       <div data-old={of.old?.version}>
         <Fields of={of.result} />
       </div>
+      {of.case && showsRating && <CaseRating of={of.case} item={of.item} acts={acts} next={next} />}
       {of.case && acts && <CaseButtons of={of.case} state={of.state} acts={acts} />}
       {of.case ? (
         <Stages of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />

@@ -87,7 +87,7 @@ export interface ItemPage {
 
 export interface SavedCasePage {
   total: number;
-  rows: (ItemData & { stage: string })[];
+  rows: (ItemData & { stage: string; review: string[] })[];
 }
 
 /** The parts of a node that are sent when their tab is open. */

@@ -44,15 +44,17 @@ const CASE_COLUMNS: Column<SavedCasePage["rows"][number]>[] = [
   { head: "stage", cell: ({ state, stage }) => <span data-case={state}>{stage}</span> },
   { head: "value", cell: ({ item }) => item },
   { head: "last result", cell: (row) => <Outcome {...row} /> },
+  { head: "rating and tests", cell: ({ review }) => review.map((line) => <div>{line}</div>) },
 ];
 
 export function SavedCases({ total, rows }: SavedCasePage) {
   const more = total - rows.length;
   if (total === 0) return null;
+  const columns = rows.some(({ review }) => review.length) ? CASE_COLUMNS : CASE_COLUMNS.slice(0, -1);
   return (
     <>
       <h2>Cases</h2>
-      <Table label="Cases" columns={CASE_COLUMNS} rows={rows} look="stacks saved-items" />
+      <Table label="Cases" columns={columns} rows={rows} look="stacks saved-items" />
       {more > 0 && <p class="dim">and {count(more)} older: see the dashboard, or hexdag-lab cases</p>}
     </>
   );

@@ -14,9 +14,9 @@ import type { NodeData, NodeDetails } from "./data.d.ts";
 import { Progress } from "./items.tsx";
 import { Preview, Text } from "./preview.tsx";
 
-type TabProps = { node: NodeData; more: NodeDetails; parts: CallParts & ItemParts; go: Go };
 /** Without `acts`, the panel only shows. */
-type Props = TabProps & { tab: string; acts?: Acts };
+type TabProps = { node: NodeData; more: NodeDetails; parts: CallParts & ItemParts; go: Go; acts?: Acts | undefined };
+type Props = TabProps & { tab: string };
 
 const TABS = { Result, Calls: CallsOfNode, Log, Code, Inputs, Story };
 
@@ -37,7 +37,7 @@ export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
       {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
       <Tabs names={names} open={open} pick={(name: string) => go({ tab: name })} label="Node" />
       <div class="body">
-        <Tab node={node} more={more} parts={parts} go={go} />
+        <Tab node={node} more={more} parts={parts} go={go} acts={acts} />
       </div>
       {acts && <Actions key={node.node} node={node} acts={acts} />}
     </section>
@@ -51,7 +51,7 @@ function about({ began, seconds, worker, attempt, version, map }: NodeData): str
   return [each, where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map }, more, parts, go }: TabProps) {
+function Result({ node: { node, state, result, peers, failure, map }, more, parts, go, acts }: TabProps) {
   const isEmpty = result.kind === "none" && !result.text && Object.keys(result.metrics ?? {}).length === 0;
   const preview = (
     <Preview shown={result} peers={peers}>
@@ -62,7 +62,7 @@ function Result({ node: { node, state, result, peers, failure, map }, more, part
     return (
       <>
         {failure && !map?.failed && <Failure {...failure} />}
-        <Items parts={parts} go={go} />
+        <Items parts={parts} go={go} acts={acts} />
         {!isEmpty && (
           <details open={parts.item_table.notes.length > 0}>
             <summary class="dim">Preview of the node's result</summary>

@@ -16,7 +16,7 @@ const COLUMN_WIDTH = 110; // pixels; with less for each, rows become blocks
 const OTHER_COLUMNS = 3; // the item, the age and the links
 const MINUTE = 60;
 
-export type InboxRow = Pick<ToolCallRow, "id" | "item" | "item_fields" | "arguments" | "injected" | "at">;
+export type InboxRow = Pick<ToolCallRow, "id" | "item" | "noun" | "item_fields" | "arguments" | "injected" | "at">;
 export type RowSet = ReturnType<typeof useRowSet>;
 
 export function useRowSet() {
@@ -32,7 +32,7 @@ const beginningOf = (text: string) => text.slice(0, MAX_UNFOLDED.characters).spl
 export const isLong = ({ text, before }: ArgumentData) => before === undefined && beginningOf(text) !== text;
 
 /** A key names its item by itself, but a position does not. */
-export const nameOf = ({ item, id }: InboxRow) => (/^\d+$/.test(item) ? `item ${item}` : item || id);
+export const nameOf = ({ item, noun, id }: InboxRow) => (/^\d+$/.test(item) ? `${noun} ${item}` : item || id);
 
 type TableProps = { rows: InboxRow[]; isSingle: boolean; children: (columns: string[]) => ComponentChildren };
 
@@ -50,7 +50,7 @@ export function CallTable({ rows, isSingle, children }: TableProps) {
         <thead role="rowgroup">
           <tr role="row">
             <th role="columnheader" class="which">
-              {rows[0]?.item ? "item" : "call"}
+              {rows[0]?.item ? rows[0].noun : "call"}
             </th>
             {columns.map((name) => (
               <th role="columnheader" key={name} class={isNumber(name) ? "number" : ""}>
@@ -112,7 +112,10 @@ export function Row({ row, columns, unfolded, name = nameOf(row), ticked, seen, 
           <div>
             {!row.arguments && <p class="dim">Its arguments are hidden from you.</p>}
             <Fields label="The tool also gets" fields={row.injected} />
-            <Fields label="Item" fields={row.item_fields?.filter((field) => !isRepeated(field)) ?? []} />
+            <Fields
+              label={row.noun === "case" ? "Case" : "Item"}
+              fields={row.item_fields?.filter((field) => !isRepeated(field)) ?? []}
+            />
             {children}
             <div ref={end} class="row-end" />
           </div>
@@ -170,7 +173,7 @@ export function Fields({ label, fields }: { label: string; fields: FieldData[] }
     <div class={isOpen ? "call-fields open" : "call-fields"} role="group" aria-label={label}>
       {(isOpen ? fields : fields.slice(0, count)).map(({ name, text }) => (
         <span key={name}>
-          <b>{name || "item"}</b> <bdi>{shortened(text)}</bdi>
+          <b>{name || label.toLowerCase()}</b> <bdi>{shortened(text)}</bdi>
         </span>
       ))}
       {hasMore && <Link act={() => setOpen(!isOpen)}>{isOpen ? "Show less" : "Show all"}</Link>}

@@ -19,6 +19,7 @@ export type Asked = Doubt & {
   deadline: number | null;
   default: string;
   item: string;
+  noun: string;
   at: number;
 };
 type Fields = Record<string, unknown>;
@@ -58,7 +59,7 @@ function PlainQuestion({ asked, acts }: { asked: Asked; acts: Acts }) {
   const { said, busy, send } = useDecision(acts);
   const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
   const isShort = asked.text.length <= MAX_HEADING;
-  const asker = asked.item ? `item ${asked.item} of ${asked.node}` : asked.node;
+  const asker = asked.item ? `${asked.noun} ${asked.item} of ${asked.node}` : asked.node;
   return (
     <article class="hx-part card question" data-question={asked.id} tabIndex={-1} aria-label={`Question of ${asker}`}>
       <h3>{isShort ? asked.text : `A question from ${asked.node}`}</h3>

@@ -180,7 +180,7 @@ export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "stat
     >
       <summary>
         <b class={OUTCOME_TONES[card.state] ?? "dim"}>{row?.status}</b> · {calls.tool} in {calls.node}
-        {row?.item && `, item ${row.item}`}
+        {row?.item && `, ${row.noun} ${row.item}`}
         {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [], card.state === "APPLIED")}</span>}
       </summary>
       {isOpened && <Rows rows={calls.rows} unfolded={unfolded} />}

@@ -19,6 +19,7 @@ export type HistoryData = {
   versions: Version[];
   refused: Unapplied[];
   events: { seq: number; at: number; text: string }[];
+  is_cut: boolean;
   objective: string;
   compared: [number, number];
   diff?: VersionPair | null;
@@ -86,6 +87,7 @@ export function History({ pane, current, go, acts }: Props) {
         </>
       )}
       <Events events={pane.events} go={go} />
+      {pane.is_cut && <p class="dim">Only the latest events are shown.</p>}
     </div>
   );
 }

@@ -131,7 +131,7 @@ export function Header({ run, nav, me, bench }) {
   return html`<header class="top">
     <${Subject} run=${run.run} nav=${nav} go=${(change) => bench.go(change)} />
     <span class="dim">${run.queue && "queue · "}v${run.version}</span>
-    <${Chip} tone=${run.word === "Waits for you" ? "needs" : run.status.toLowerCase()} text=${run.past ? "Earlier" : run.word} />
+    <${Chip} tone=${run.word.endsWith(" for you") ? "needs" : run.status.toLowerCase()} text=${run.past ? "Earlier" : run.word} />
     ${run.chips.map((chip) => html`<${Chip} key=${chip.text} tone=${chip.tone} text=${chip.text} title="Find them" onClick=${() => bench.find(chip.search)} />`)}
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
     <span class="acts">${may && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
@@ -254,7 +254,7 @@ const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open"
 function pressed(event, root, bench) {
   const at = root.activeElement;
   if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
-  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .call-editor, .call-editor *")) return;
+  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *, .cases *, .case-rating *, .call-editor, .call-editor *")) return;
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")], card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;
