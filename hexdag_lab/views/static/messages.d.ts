@@ -26,6 +26,7 @@ export type ToServer =
   | DoTell
   | DoRetry
   | DoCase
+  | DoRate
   | DoRerun
   | DoStale
   | DoRevert
@@ -129,6 +130,7 @@ export interface ItemQuery {
  *     call: The id of a proposed tool call, in place of the run, the node and the item.
  *     version: An earlier one, for an item that has not run since.
  *     trial: The id of a rewind, to be shown beside the run's conversation.
+ *     test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
  *     pages: Of a long conversation, how many pages are shown before its last one.
  *     whole: The ids of the turns that are not to be shortened.
  */
@@ -139,6 +141,8 @@ export interface ConversationAsked {
   call?: string;
   version?: number;
   trial?: string;
+  test?: string;
+  pair?: number;
   pages?: number;
   whole?: string[];
 }
@@ -243,13 +247,14 @@ export interface DoVoteAll {
   for_all?: boolean;
 }
 /**
- * Run the proposed nodes once before the vote.
+ * Run the proposed nodes once before the vote. With `cases`, test a queue's proposal on past cases.
  */
 export interface DoTry {
   t: "do";
   n: number;
   act: "try";
   proposal: string;
+  cases?: number;
   seen?: string;
 }
 /**
@@ -367,6 +372,21 @@ export interface DoCase {
   act: "case";
   verb: "retry" | "cancel";
   key: string;
+}
+/**
+ * Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is.
+ */
+export interface DoRate {
+  t: "do";
+  n: number;
+  act: "rate";
+  key: string;
+  value: ("good" | "bad") | null;
+  note?: string;
+  part?: string;
+  texts?: {
+    [k: string]: string;
+  } | null;
 }
 /**
  * Rerun a finished node.
@@ -749,7 +769,7 @@ export interface ItemTablePage {
 export interface ItemColumn {
   id: string;
   head: string;
-  part: "change" | "item" | "result" | "steps";
+  part: "change" | "item" | "result" | "steps" | "review";
   is_number: boolean;
   is_shown: boolean;
   empty?: number;
@@ -841,6 +861,8 @@ export interface OpenedCase {
   key: string;
   cost: string;
   stages: CaseStage[];
+  rating: CaseRatingData;
+  checks: CaseCheckLine[];
 }
 /**
  * One case in one stage. `warning` is an error after which it went on.
@@ -851,6 +873,39 @@ export interface CaseStage {
   result: ItemField[];
   warning: string;
   has_steps: boolean;
+}
+/**
+ * If `is_offered`, the note and the corrections are those of an approver, and nobody has rated the case.
+ */
+export interface CaseRatingData {
+  value: ("good" | "bad") | null;
+  note: string;
+  by: string;
+  is_offered: boolean;
+  parts: RatedPartData[];
+}
+/**
+ * A call of `tool`, or else the result of `stage`. A call that has not run has no stage.
+ */
+export interface RatedPartData {
+  id: string;
+  stage: string;
+  tool: string;
+  is_struck: boolean;
+  fields: RatedField[];
+}
+/**
+ * `expected` is null unless the rating names this field.
+ */
+export interface RatedField {
+  name: string;
+  text: string;
+  expected: string | null;
+  is_editable: boolean;
+}
+export interface CaseCheckLine {
+  text: string;
+  passed: boolean | null;
 }
 /**
  * Answers `ItemQuery.csv`. Without a `text`, `remark` says why.
@@ -1235,6 +1290,10 @@ export interface CardData {
   runs: string[];
   tried: boolean;
   editable: boolean;
+  is_of_queue?: boolean;
+  test?: CaseReport | null;
+  offers?: OfferData[];
+  trial?: TriedData | null;
   fix?: FixData | null;
   calls?: ToolCallsData;
   live?: boolean;
@@ -1484,6 +1543,56 @@ export interface ShareData {
   needed: number;
 }
 /**
+ * `about` has the size and the cost of the test, and `current` names the side that is not the proposed one.
+ */
+export interface CaseReport {
+  status: "untested" | "running" | "ended" | "outdated";
+  headline: string;
+  tone: "" | "ok" | "warn" | "bad";
+  about: string;
+  current: string;
+  rows: CaseCountRow[];
+  groups: CaseGroup[];
+  verdict: string;
+}
+/**
+ * A count on both sides. Its cases are in `keys`, and those whose sides differ also in `differing`.
+ */
+export interface CaseCountRow {
+  label: string;
+  current: string;
+  proposed: string;
+  tone: "" | "ok" | "warn" | "bad";
+  note: string;
+  keys: string[];
+  differing: string[];
+}
+/**
+ * Cases with one finding, such as "2 broken".
+ */
+export interface CaseGroup {
+  text: string;
+  tone: "" | "ok" | "warn" | "bad";
+  keys: string[];
+  why: string;
+}
+/**
+ * A button that tests a proposal, with `cases` drawn ones in all. Its `warning` has to be confirmed first.
+ */
+export interface OfferData {
+  label: string;
+  cases: number;
+  warning: string;
+  why_not: string;
+}
+/**
+ * How a proposal's trial differs from the run.
+ */
+export interface TriedData {
+  actions: ChangedActions[];
+  items: ChangedItems[];
+}
+/**
  * What a fix has in place of evidence: both scores, which are empty if one is missing, what it removes, and
  * the failures that remain.
  */
@@ -1526,6 +1635,7 @@ export interface ToolCallsData {
 export interface ToolCallRow {
   id: string;
   item: string;
+  noun: string;
   item_fields?: FieldData[];
   arguments: ArgumentData[] | null;
   injected: FieldData[];
@@ -2049,6 +2159,7 @@ export interface ConversationMessage {
   t: "conversation";
   key: string;
   shown: ConversationData | null;
+  compared?: ComparedCaseData;
   turns: {
     [k: string]: TurnData;
   };
@@ -2092,6 +2203,30 @@ export interface RewindData {
   shared: ThreadData;
   thread: ThreadData;
   is_over: boolean;
+}
+/**
+ * One of the `pairs` of runs of a tested case. `faults` say what is wrong on the current and the proposed side.
+ */
+export interface ComparedCaseData {
+  finding: string;
+  rating: string;
+  value: ItemField[];
+  pairs: number;
+  /**
+   * @minItems 2
+   * @maxItems 2
+   */
+  faults: [string, string];
+  actions: ChangedAction[];
+  stages: ComparedStage[];
+}
+/**
+ * In `conversations`, the proposed side stands in the place of a rewind.
+ */
+export interface ComparedStage {
+  name: string;
+  result: ItemField[];
+  conversations: ConversationData;
 }
 /**
  * A `ConversationTurn`.
