@@ -45,10 +45,10 @@ from .file_check import checked_state
 from .file_support import file_support
 from .kernel import public_names
 from .pull.preview import reviewed_diff
-from .queues.proposal_test import ProposalTest, check_cases
 from .results import warn_user
 from .run_index import unknown_id
 from .source_change import stored_functions
+from .tested_proposal import ProposalTest, check_cases
 from .trial import TrialHandle
 from .trial_plans import plan_for_proposal
 from .waiting import awaited, needed, wait
@@ -269,7 +269,7 @@ class ProposalHandle(ProposalView):
         Args:
             cases: How many done cases to draw at random, besides all rated ones.
             budget: The most that it may cost, in dollars. Tests do not use the money of real cases.
-            by: A person whose vote would be enough. Defaults to the lab's owner.
+            by: The queue's owner, or a person whose vote would be enough. Defaults to the lab's owner.
             via: Where the request was made, for the audit.
             seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.
 
@@ -287,14 +287,14 @@ class ProposalHandle(ProposalView):
         seen = seen or self.effect_digest or ""
         limit = Budget(cost=budget).cost
         self._command(ms.TryOut(time.time(), self._id, who, via, seen, cases=int(cases), budget=limit))
-        return ProposalTest(*self.followed, card=self)
+        return ProposalTest(self._connection, self._run_id, self._id, card=self)
 
     @property
     def last_test(self) -> ProposalTest | None:
         """Its test on past cases, whoever has started it; None if there was none."""
         if test_of(self._state, self._id) is None:
             return None
-        return ProposalTest(*self.followed, card=self)
+        return ProposalTest(self._connection, self._run_id, self._id, card=self)
 
     def vote(
         self,

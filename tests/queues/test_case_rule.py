@@ -106,6 +106,11 @@ def test_the_verdict_rests_on_the_tests_of_drawn_cases(test, verdict):
     assert test.verdict == verdict
 
 
+def test_a_judge_that_raises_is_not_taken_for_a_failed_one():
+    (row,) = with_runs(summary(["!/+", "+/+"]), "proposed", judges=("fair",)).rows
+    assert "1 not checked" in row.note
+
+
 def test_a_bad_case_without_an_expectation_is_left_to_a_person():
     test = summary(["-/+", "xxxx/++++"], "bad")
     assert (test.to_read, test.fixed) == (["0", "1"], [])

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import threading
 from contextlib import closing
+from random import Random
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.invariants import violations
+from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from tests.model_calls.billing import MODELS, ask, body_of
 from tests.queues.walking import ME, PATIENCE, lines, write
@@ -40,7 +43,7 @@ def note(book: str, ticket: str) -> None:
 @hx.node(each="tickets")
 def solve(ticket: str, book: str, url: str, rule: str = "lax") -> dict:
     answer = ask(url, f"{rule}: {ticket}")
-    if answer == "pay":
+    if answer == "refund":
         refund(book, ticket)
     if answer != "nothing":
         note(book, ticket)
@@ -53,9 +56,9 @@ def no_late_refund(tickets, actions):
 
 def answer_to(prompt):
     answers = {
-        "lax": "pay",
-        "strict": "pay" if "new" in prompt else "refuse",
-        "mean": "refuse" if "mug" in prompt else "pay",
+        "lax": "refund",
+        "strict": "refund" if "new" in prompt else "refuse",
+        "mean": "refuse" if "mug" in prompt else "refund",
         "idle": "nothing",
         "down": Misbehaviour(503),
     }
@@ -146,14 +149,14 @@ def test_a_test_that_cannot_start_says_why(shop):
 @pytest.mark.slow
 class TestBadInput:
     def test_a_case_whose_value_is_gone(self, shop, tmp_path):
-        shop.open({**TICKETS, "bad": "old mug" + " and so on" * 20_000}).rate()
+        shop.open({**TICKETS, "bad": "old mug" + Random(0).randbytes(100_000).hex()}).rate()
         proposal = shop.propose("strict").id
-        digest = shop.desk.state.queue.case("bad").value.blob
+        digest = shop.desk.state.queue.case("bad").value.sha256
         shop.lab.close()
         (blob,) = tmp_path.rglob(f"*{digest[-20:]}*")
         blob.unlink()
         shop.start_lab()
-        test = shop.lab.open_run("desk").proposal(proposal).test().wait(PATIENCE)
+        test = shop.lab.attach("desk").proposal(proposal).test().wait(PATIENCE)
         assert (test.not_checked, test.fixed) == (["bad"], ["late"])
 
     def test_an_expectation_with_an_unknown_name(self, shop):
@@ -168,7 +171,7 @@ class TestBadInput:
         def solve(ticket: str, book: str, url: str) -> dict:
             pay_back(book, ticket)
             note(book, ticket)
-            return {"answer": "pay"}
+            return {"answer": "refund"}
 
         test = shop.open().rate().replace_stage(solve).test().wait(PATIENCE)
         assert not test.fixed
@@ -214,7 +217,11 @@ class TestBadInput:
         shop.lab.close()
         restarted.set()
         shop.start_lab()
-        test = shop.lab.open_run("desk").proposal(id_).last_test.wait(PATIENCE)
+        test = shop.lab.open_run("desk").proposal(id_).last_test
+        with pytest.raises(hx.Refused, match="attach"):
+            test.wait(PATIENCE)
+        shop.lab.attach("desk")
+        test.wait(PATIENCE)
         assert (test.fixed, test.not_checked) == (["bad", "late"], [])
 
     def test_orders_in_a_ticket_and_a_note(self, shop):
@@ -228,7 +235,7 @@ class TestBadInput:
         shop.desk.rate("bad", "bad", expect={"refund": None})
         proposal = shop.propose("idle")
         test = proposal.test().wait(PATIENCE)
-        assert (test.fixed, test.verdict) == ([], "unclear")
+        assert (test.fixed, test.verdict) == ([], "unchecked")
         assert agents_approve(proposal) == "OPEN"
 
 
@@ -262,7 +269,16 @@ class TestGate:
         proposal = shop.open(policy=hx.Quorum(1)).rate().propose("strict")
         proposal.test().wait(PATIENCE)
         assert agents_approve(proposal) == "APPLIED"
-        assert shop.desk.audit().ok
+        assert audit(shop.store, "desk").findings == ()
+
+    def test_a_later_rating_needs_a_further_test(self, shop):
+        proposal = shop.open(policy=hx.Quorum(1)).propose("strict")
+        proposal.test().wait(PATIENCE)
+        shop.desk.rate("late", "good")
+        assert agents_approve(proposal) == "OPEN"
+        shop.desk.pause()
+        assert proposal.test().wait(PATIENCE).broken == ["late"]
+        assert agents_approve(proposal) == "OPEN"
 
     def test_an_outdated_test_does_not_count(self, shop):
         proposal = shop.open(policy=hx.Quorum(1)).rate().propose("strict")
@@ -273,7 +289,8 @@ class TestGate:
 
 
 @pytest.mark.slow
-def test_a_person_hears_of_unmarked_tools_first(shop, capsys):
+@pytest.mark.process
+def test_a_person_hears_of_unmarked_tools_first(shop):
     @hx.node(each="tickets")
     def solve(ticket: str, book: str, url: str, rule: str = "lax") -> None:
         import httpx
@@ -288,12 +305,12 @@ def test_a_person_hears_of_unmarked_tools_first(shop, capsys):
 
     shop.script = lambda prompt: "done" if "sent" in prompt else ToolCall("wire")
     proposal = shop.open({"a": "new mug"}, stage=solve).propose("strict")
-    command = ["test", proposal.id, "--store", shop.store, "--by", ME]
-    assert main(command) != 0
-    assert "wire" in capsys.readouterr().out
+    command = [sys.executable, "-m", "hexdag_lab", "test", proposal.id, "--store", shop.store, "--by", ME]
+    refused = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert "wire" in refused.stdout
+    assert "--yes" in refused.stderr
     assert proposal.last_test is None
-    assert main([*command, "--yes"]) == 0
-    assert "breaks none" in capsys.readouterr().out
+    assert "breaks none" in subprocess.check_output([*command, "--yes"], text=True, timeout=PATIENCE)
     with pytest.warns(UserWarning, match="wire"):
         proposal.test()
 

@@ -226,10 +226,14 @@ class CasesSummary:
     def _test_row(self, name: str, cases: Sequence[ComparedCase]) -> ComparedRow:
         label = f"{name} in {self._name_group(cases)}"
         row = _count_row("test", name, label, cases, lambda _, run: bool(run.tests.get(name)))
+        missing = sum(self.tallies[case.key].status == "not_checked" or _has_raised(case, name) for case in cases)
+        gap = _spell({"not checked": missing})
         if name in judges_in(self.cases):
-            return row._replace(kind="judge", note="a judge, which is not in the verdict")
-        if missing := len(set(self.not_checked).intersection(row.keys)):
-            return row._replace(note=f"{missing} not checked")
+            return row._replace(
+                kind="judge", note="; ".join(filter(None, ("a judge, which is not in the verdict", gap)))
+            )
+        if gap:
+            return row._replace(note=gap)
         if row.current != row.proposed and self.verdict == "unclear":
             return row._replace(note="may be chance")
         return row
@@ -272,6 +276,10 @@ def _count_row(
 def _is_paired(case: ComparedCase) -> bool:
     """A run that was cut short would look as if it had dropped actions, and saved money."""
     return all(runs and runs[0].outcome != "not_checked" for runs in (case.current, case.proposed))
+
+
+def _has_raised(case: ComparedCase, test: str) -> bool:
+    return any(run.outcome == "done" and run.tests.get(test) is None for run in case.current[:1] + case.proposed[:1])
 
 
 def _tools_in(runs: Iterable[CaseRun]) -> set[str]:

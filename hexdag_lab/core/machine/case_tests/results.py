@@ -6,7 +6,9 @@ from fractions import Fraction
 
 from ...evidence.case_summary import CasesSummary
 from ...runs.model_calls import FREE
+from ..queues.table import queue_of
 from ..state import RunState
+from ..steps.passes import short_digest
 from .state import PastCaseTest
 
 
@@ -29,6 +31,20 @@ def why_outdated(state: RunState, test: PastCaseTest) -> str:
     if state.version != test.version and state.versions[test.version].proposal != test.proposal:
         return f"the queue has moved on to v{state.version}"
     return ""
+
+
+def criteria_of(state: RunState, key: str) -> str:
+    queue = queue_of(state)
+    rating = queue.ratings.get(key)
+    expected = rating and (rating.value, rating.expect_json)
+    return short_digest(expected, [(column.test.name, column.test.digest) for column in queue.tests])
+
+
+def has_new_criteria(state: RunState, test: PastCaseTest) -> bool:
+    """Whether a rating or one of the queue's tests has come or changed since."""
+    if any(key not in test.cases for key in queue_of(state).ratings):
+        return True
+    return any(case.criteria != criteria_of(state, key) for key, case in test.cases.items())
 
 
 def paid_for_tests(state: RunState) -> Fraction:

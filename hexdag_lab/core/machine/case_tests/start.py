@@ -18,10 +18,9 @@ from ..proposals import signatures
 from ..queues.table import queue_of
 from ..state import RunState
 from ..step import Step
-from ..steps.passes import short_digest
 from ..trials.trials import refusal_to_try
 from .jobs import end_job, stop_needless
-from .results import test_of, why_outdated
+from .results import criteria_of, test_of, why_outdated
 from .state import PastCase, PastCaseTest
 
 MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a dearer one
@@ -42,7 +41,7 @@ def start_test(step: Step, m: ms.TryOut) -> None:
     if not roles:
         text = f"queue {state.run} has no past case to test {m.proposal} on"
         return step.reply(Refused(text, rule="nothing-to-try", fix="test it when some cases are done, with cases=30"))
-    wanted = ((key, role, _criteria_of(state, key)) for key, role in roles.items())
+    wanted = ((key, role, criteria_of(state, key)) for key, role in roles.items())
     chosen = tuple((key, role, criteria) for key, role, criteria in wanted if _has_to_run(test, key, criteria))
     if not chosen:
         return step.reply(True)
@@ -84,7 +83,7 @@ def cases_to_run(state: RunState, count: int, test: PastCaseTest | None) -> dict
     proposal = "" if test is None else test.proposal
     test = _valid_test(state, proposal)
     roles = choose_cases(state, proposal, count)
-    return {key: role for key, role in roles.items() if _has_to_run(test, key, _criteria_of(state, key))}
+    return {key: role for key, role in roles.items() if _has_to_run(test, key, criteria_of(state, key))}
 
 
 def _shuffled_keys(state: RunState) -> list[str]:
@@ -105,13 +104,6 @@ def _cases_of_earlier_revisions(state: RunState, id_: str) -> Iterator[PastCase]
 def _was_handled(case: CaseRecord | None) -> bool:
     """One that was added as done has no recording."""
     return case is not None and case.state == "done" and case.leases > 0
-
-
-def _criteria_of(state: RunState, key: str) -> str:
-    queue = queue_of(state)
-    rating = queue.ratings.get(key)
-    expected = rating and (rating.value, rating.expect_json)
-    return short_digest(expected, [(column.test.name, column.test.digest) for column in queue.tests])
 
 
 def _has_to_run(test: PastCaseTest | None, key: str, criteria: str) -> bool:

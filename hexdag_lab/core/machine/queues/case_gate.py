@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...proposals.proposal import Proposal, ProposalState
 from .. import events as ev
-from ..case_tests.results import summary_of
+from ..case_tests.results import has_new_criteria, summary_of, test_of
 from ..state import RunState
 from ..step import Step
 
@@ -14,6 +14,9 @@ def why_person_decides(state: RunState, proposal: Proposal) -> str:
     proposer = state.seats.get(proposal.by)
     if state.queue is None or (proposer is not None and proposer.human):
         return ""
+    test = test_of(state, proposal.id)
+    if test is not None and has_new_criteria(state, test):
+        return "ratings or tests have changed since it was tested"
     summary = summary_of(state, proposal.id)
     if summary is not None:
         return summary.objection

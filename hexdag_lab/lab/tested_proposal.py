@@ -8,18 +8,19 @@ from fractions import Fraction
 from numbers import Integral
 from typing import Any, Self
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import first_few
-from ...core.evidence.case_summary import CasesSummary
-from ...core.evidence.figures import HoldoutVerdict
-from ...core.machine.case_tests.results import summary_of, test_of
-from ...core.machine.state import RunState
-from ...core.runs.action_diff import ActionChange
-from ...runtime.publish.feed import Feed
-from ...runtime.publish.item_frames import frame_of
-from ..results import warn_user
-from ..waiting import awaited, wait
+from ..core.base.errors import Refused
+from ..core.base.safe_text import safe_line
+from ..core.base.wording import first_few
+from ..core.evidence.case_summary import CasesSummary
+from ..core.evidence.figures import HoldoutVerdict
+from ..core.machine.case_tests.results import summary_of, test_of
+from ..core.machine.explain.case_report import case_report, report_lines
+from ..core.machine.state import RunState
+from ..core.runs.action_diff import ActionChange
+from ..runtime.publish.item_frames import frame_of
+from .connection.connection import Connection
+from .results import warn_user
+from .waiting import awaited, wait
 
 MAX_NAMED = 5  #: cases in a warning
 
@@ -44,8 +45,9 @@ class ProposalTest:
         >>> test.fixed, test.broken, test.verdict
     """
 
-    def __init__(self, feed: Feed, id_: str, card: object) -> None:
-        self._feed = feed
+    def __init__(self, connection: Connection, run_id: str, id_: str, card: object) -> None:
+        self._connection = connection
+        self._feed = connection.feed(run_id)
         self._id = id_
         self._card = card
 
@@ -143,11 +145,19 @@ class ProposalTest:
         return self
 
     def __await__(self) -> Generator[Any, None, Self]:
+        self._check_led()
         yield from awaited(self._feed, self._has_ended, _nobody).__await__()
         return self
 
     def _result(self, timeout: float | None = None) -> CasesSummary:
+        self._check_led()
         return self._summary(wait(self._feed, self._has_ended, timeout, _nobody, mentions_rejections=False))
+
+    def _check_led(self) -> None:
+        state = self._feed.state
+        if not self._has_ended(state) and not self._connection.goes_on(state.run):
+            text = f"the test of {self._id} has not ended, and no process works on it"
+            raise Refused(text, rule="no-leader", fix=f"lab.attach({state.run!r}), or: hexdag-lab up")
 
     def _has_ended(self, state: RunState) -> bool:
         test = test_of(state, self._id)
@@ -161,7 +171,11 @@ class ProposalTest:
         return summary
 
     def __repr__(self) -> str:
-        return self._summary(self._feed.state).headline
+        state = self._feed.state
+        report = case_report(state, state.proposals[self._id])
+        if report is None:
+            return f"The test of {self._id} is no longer kept."
+        return "\n".join(report_lines(report))
 
     def _ipython_display_(self) -> None:
         from IPython.display import display
