@@ -194,6 +194,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.slow_blobs
 	$(BIN)/python -m tests.benchmarks.votes
 	$(BIN)/python -m tests.benchmarks.earned_trust
+	$(BIN)/python -m tests.benchmarks.case_verdicts
 	$(BIN)/python -m tests.benchmarks.stores
 	$(BIN)/python -m tests.benchmarks.attach
 	$(BIN)/python -m tests.benchmarks.brief

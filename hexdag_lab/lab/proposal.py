@@ -281,7 +281,8 @@ class ProposalHandle(ProposalView):
             AlreadyDecided: If the proposal is not open.
             Refused: If it is no change of a queue, or the queue has no done case.
         """
-        if warning := self.estimate_test(cases).warning:
+        warning = self.estimate_test(cases).warning
+        if warning and not seen:  # a card has shown it, and it would land in an unrelated cell
             warn_user(warning, UserWarning)
         who = name_of(by or self._connection.owner)
         seen = seen or self.effect_digest or ""

@@ -221,7 +221,7 @@ class CasesSummary:
         label = f"{counted(len(cases), 'case')} rated {role} {'is' if len(cases) == 1 else 'are'} right"
         row = _count_row(role, "", label, cases, is_right)
         statuses = Counter(self.tallies[key].status for key in row.keys)
-        return row._replace(note=_spell({"by chance": statuses["varies"], "not checked": statuses["not_checked"]}))
+        return row._replace(note=_spell({"varying": statuses["varies"], "not checked": statuses["not_checked"]}))
 
     def _test_row(self, name: str, cases: Sequence[ComparedCase]) -> ComparedRow:
         label = f"{name} in {self._name_group(cases)}"
