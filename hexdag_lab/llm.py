@@ -4,7 +4,7 @@ experiments in the studies that name it.
 The lab writes the prompt: a summary of the run, the code and columns near the change, its diff, checks and estimate.
 Text from others is marked as untrusted. The answer has to fit a schema. So a prompt injection can cause a wrong vote,
 or a proposal of registered operations, but it cannot bypass a check or act as another agent. In a study it can also
-cause any experiment that the terms allow; that code reaches the run only with a person's approval.
+cause any experiment that the terms allow, and in a queue any prompt; both take effect only with a person's approval.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_args, get_type_hints
 
+from .agent_tools.case_text import bad_cases_text, prompts_text, tested_text
 from .agent_tools.model_experimenter import Experiments
 from .agent_tools.outcome import thread_text
-from .agents.agent import Agent
+from .agents.agent import Agent, node_names
 from .agents.answers import MAX_STEPS, MAX_STEPS_IN_PLAN, BallotAnswer, WordsAnswer, change_form
 from .agents.change_steps import change_of, in_own_names, new_names, objections
 from .agents.model_config import (
@@ -64,10 +65,11 @@ from .core.dag.changeset import Changeset
 from .core.dag.code.secrets import masked
 from .core.dag.code.source.text_nodes import own_params
 from .core.dag.dag import Dag
-from .core.dag.node import Node, NodeSpec
+from .core.dag.node import NodeSpec
 from .core.machine.events import UNHOOKED, AnyEvent, BallotCast, CaseEnded, ProposalRejected
 from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
+from .core.machine.queues.table import is_stage
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
 from .core.proposals.proposal import Proposal, ProposalState, Request
@@ -79,6 +81,7 @@ from .core.votes.agent import event_patterns
 from .core.votes.ballot import Ballot, Choice
 from .lab import Run
 from .runtime.agents.agent_runner import Context
+from .runtime.agents.prompts import change_prompts, find_prompts
 from .runtime.publish.call_context import conversation_before, why_call_is_private
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
@@ -131,6 +134,9 @@ HOW_TO_REPLAN = """
 - To replace a failed node, add the new one, point the nodes below at it with set_input, and remove the failed one."""
 HOW_TO_OVERRIDE = """
 - You cannot change the run's inputs. To use another value or list, write it out in full as a literal value."""
+HOW_TO_PROMPT = """
+- {"do": "set_prompt", "prompt": "NAME", "text": "THE WHOLE NEW TEXT"} replaces one of the prompts that are listed
+  below. It needs no operation, and is the way to change what a stage's model does."""
 RUN = f"""{RULES}
 You do the work of one step. Answer with its result and nothing else."""
 
@@ -170,7 +176,8 @@ class LLMAgent(Agent):
         reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
             other results it sees 60 characters at most. A node with `preview=False` is refused. When it votes on
             a call of a tool, it gets no results, but the conversation, if the calling node is among these.
-            It can also name inputs of the run.
+            It can also name inputs of the run. Of a queue's stage, it gets the bad cases with their notes and
+            conversations, and it can propose new prompts for that stage.
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
         seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
@@ -217,7 +224,6 @@ class LLMAgent(Agent):
     temperature: float | None = 0.0
     record: str | None = None
     rehearse: str | None = None
-    reads: Iterable[Any] = field(default=(), kw_only=True)
     watches: Any = field(default=(), kw_only=True)
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
@@ -239,7 +245,7 @@ class LLMAgent(Agent):
             tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
             self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
             None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
-            _node_names(self.reads), self.plans, _node_names(self.watches or ()),
+            node_names(self.reads), self.plans, node_names(self.watches or ()),
         )  # fmt: skip
         self._check_access()
         self.seconds = seconds + GRACE
@@ -336,13 +342,6 @@ class LLMAgent(Agent):
         return await _drafted(self.mind, context, occasion, self.may == "edit")
 
 
-def _node_names(nodes: Any) -> tuple[str, ...]:
-    """The names of one node or several, each given as a name or as the node itself. `Mind` checks them."""
-    is_one = isinstance(nodes, str | Node | NodeSpec) or not isinstance(nodes, Iterable)
-    names = [node.name if isinstance(node, Node | NodeSpec) else node for node in ([nodes] if is_one else nodes)]
-    return tuple(sorted(names, key=str))
-
-
 def _matching(patterns: Sequence[str], dag: Dag) -> list[str]:
     """The nodes that have one of these names, or match one as a pattern."""
     if not patterns:
@@ -361,6 +360,10 @@ def _watched(watches: Sequence[str], dag: Dag) -> list[str]:
 
 def _nodes_read(mind: Mind, dag: Dag) -> list[str]:
     return sorted({*_matching(mind.reads, dag), *_watched(mind.watches, dag)}, key=natural)
+
+
+def _stages_read(mind: Mind, run: RunView) -> list[str]:
+    return [name for name in _nodes_read(mind, run.state.dag) if is_stage(run.state, name)]
 
 
 def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
@@ -401,6 +404,8 @@ def _results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[st
     for name in _nodes_read(mind, run.state.dag):
         if _is_hidden(run, name):
             raise NoAnswer(CallOutcome.REFUSED, _may_not_read(context.agent, name))
+        if is_stage(run.state, name):  # its results are those of the cases
+            continue
         state = run.state.nodes[name].state
         if state is NodeState.SUCCEEDED:
             values[name] = run.result(name)
@@ -472,6 +477,7 @@ class Votes:
         results, missing = _results_read(context, self.mind)
         read = WholeInputs(results)
         described = proposal_text(proposal, state, whole=True, evidence=_evidence(context.proposal))
+        tested = tested_text(context.run, proposal.id, _stages_read(self.mind, context.run))
         prompt = [
             _goal_text(self.mind, state.discussion.goal),
             *inputs_text(_inputs_of(context.run), values=self.mind.sees_inputs),
@@ -482,8 +488,11 @@ class Votes:
             *messages_text(state, proposal.by),
             described + thread_text(state, proposal, context.agent, THREAD_TOKENS, values=True),
             *_terms(proposal),
+            *tested,
         ]
         matter = f"{prompt[0]}\n{proposal.summary}\n{diff_text(proposal.changeset, state.dag)}\n{proposal.reason}"
+        if tested and context.test is not None:  # a recording has to tell the two votes apart
+            matter += f"\n{context.test.headline}"
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
             called=context.called, look=_look(state, self.mind), matter=matter + read.recording_key,
@@ -620,7 +629,8 @@ class Replies:
         focus = [turn.node, *_WORD.findall(turn.text)]
         if (own := state.proposals.get(turn.proposal)) is not None:
             again = "New steps replace that proposal, so repeat all of its steps that should stay."
-            line = f"{own_proposal_text(state, own)}\n\n{line}\n{again}"
+            tested = tested_text(context.run, own.id, _stages_read(self.mind, context.run))
+            line = "\n\n".join([own_proposal_text(state, own), *tested, f"{line}\n{again}"])
             focus += [*own.changeset.touches, *(up for up, _ in own.changeset.edges)]
         instructions = PLAN if self.mind.plans else PROPOSE
         nodes = tuple(name for name in dict.fromkeys(focus) if name in state.nodes)
@@ -690,16 +700,20 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     inputs = _inputs_of(context.run)
     results, missing = _results_read(context, mind)
     read = WholeInputs(results)
+    stages = _stages_read(mind, context.run)
+    prompts = find_prompts(context.run, stages) if edits else {}
     prompt = [
         goal,
         _catalog_text(operations, context),
-        _how_to(mind, edits and bool(state.nodes)),
+        _how_to(mind, edits and bool(state.nodes)) + (HOW_TO_PROMPT if prompts else ""),
         *inputs_text(inputs, values=mind.sees_inputs),
         brief(state, occasion.focus, mind.context_tokens, _previews(context.run)),
         *(_long_params(state, mind) if mind.plans else ()),
         *_surroundings(context.run, occasion.focus, None, mind),
         *_read_whole(read),
         *missing,
+        *bad_cases_text(context.run, stages),
+        *prompts_text(prompts),
         f"Your proposals so far: {_own(context) or 'none'}",
         *messages_text(state, context.agent),
         *_requests_text(context, occasion.turn),
@@ -709,11 +723,24 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     is_message = occasion.turn is not None and occasion.turn.occasion == "message"
     if operations or (edits and state.nodes) or not is_message:
         most = _most_steps(state, context.agent, mind)
-        form = change_form(operations, sorted(state.dag.entries), edits, most, inputs=list(inputs), plans=mind.plans)
+        form = change_form(
+            operations,
+            sorted(state.dag.entries),
+            edits,
+            most,
+            inputs=list(inputs),
+            plans=mind.plans,
+            prompts=list(prompts),
+        )
+
+    def set_prompts(texts: dict[str, str]) -> Changeset:
+        assert context.shipping is not None
+        return change_prompts(context.run, context.shipping, prompts, texts)
 
     def change_for(answer: Any) -> Changeset | list[str]:
         known = context.catalog.operations  # also those that are not shown: they limit the parameters of their nodes
-        return change_of(answer, state.dag, known, inputs=inputs, replans=state if mind.plans else None)
+        replans = state if mind.plans else None
+        return change_of(answer, state.dag, known, inputs=inputs, replans=replans, set_prompts=set_prompts)
 
     def errors_in(answer: Any) -> list[str]:
         made = change_for(answer)

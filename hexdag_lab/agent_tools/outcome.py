@@ -8,6 +8,7 @@ from ..agents.prompt_context import framed, framed_lines
 from ..core.base.wording import first_few
 from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
 from ..core.dag.conflict import Conflict
+from ..core.machine.case_tests.review import REVIEWER, ended_test, requests_for
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
 from ..core.machine.proposals.tool_voters import visible_to
@@ -56,6 +57,10 @@ def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -
         if misfit := isinstance(conflict := proposal.changeset.rebase(state.dag), Conflict):
             text += f", but does not fit version {state.version} any more: {conflict}"
         requests = tuple(ballot for ballot in ballots if ballot.choice is Choice.REQUEST_CHANGES)
+        if (test := ended_test(state, proposal.id)) is not None:
+            votes.append(f"its test, which `proposal` shows, says {framed(test.headline, REVIEWER)}")
+            of_test = [one for one in requests_for(state, proposal) if one.by == REVIEWER]
+            requests += tuple(Ballot(Choice.REQUEST_CHANGES, one.text, one.by) for one in of_test)
         return OutcomeText(False, misfit, "; ".join([text, *votes]), requests)
     plain = votes and proposal.state is ProposalState.APPLIED  # the votes say why
     why = "" if plain else f": {framed(why_of(proposal), 'the lab')}"

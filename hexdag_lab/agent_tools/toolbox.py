@@ -46,10 +46,12 @@ from ..lab.question import QuestionHandle
 from ..lab.run_index import GOING_ON
 from ..lab.source_change import TextEditor, stored_functions
 from ..lab.study.study import Study
+from ..runtime.agents.prompts import change_prompts, find_prompts
 from ..runtime.publish.call_context import why_call_is_private
 from ..runtime.publish.results_shown import Receipt
 from ..worker.question_node import question as ask_node
 from .assistant_view import AssistantView
+from .case_text import bad_cases_text, prompts_text, tested_text
 from .fixes import FIXES, problem_of, why_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of, receipt_of, rivals_of, thread_text
@@ -364,12 +366,20 @@ class Toolbox:
         run: str = "",
         in_reply_to: str = "",
         base: int | None = None,
+        prompts: dict[str, str] | None = None,
     ) -> dict[str, Any]:
         """Propose to change, add and remove several nodes at once, also finished ones.
 
-        `code` (text by node) and `base` are as for `propose_code`; `params`: values by node and parameter."""
+        `code` (text by node) and `base` are as for `propose_code`; `params`: values by node and parameter;
+        `prompts`: new texts, by their names in `bad_cases`."""
+        if prompts and (code or params or remove):
+            return problems("prompts cannot be combined with code, params or remove; propose one after the other")
 
         def make(target: Run) -> ProposalHandle:
+            if prompts:
+                view, shipping = target.view, connection_of(self.lab).shipping
+                change = change_prompts(view, shipping, find_prompts(view, list(view.dag)), prompts)
+                return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
             return target.edit(
                 code=code,
                 params=params,
@@ -406,6 +416,15 @@ class Toolbox:
             return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
         return self._proposed(run, make)
+
+    def bad_cases(self, run: str = "") -> dict[str, Any]:
+        """A queue's bad cases, and its prompts."""
+        found = self._run(run)
+        if not self.sees_rows:
+            return {"run": found.id, "text": "cases are data; to read them, ask the owner to invite you with rows=True"}
+        view = found.view.seen_by(self.agent)
+        parts = [*bad_cases_text(view, list(view.dag)), *prompts_text(find_prompts(view, list(view.dag)))]
+        return {"run": found.id, "text": "\n\n".join(parts) or "only a queue has cases"}
 
     def retry(self, reason: str, node: str = "", run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose to retry a failed or cancelled node; default: all of them."""
@@ -581,6 +600,8 @@ class Toolbox:
         values = seen.values and not self._is_unreadable_call(proposal)
         text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
+        stages = list(view.dag) if seen.values and tokens == WHOLE else []
+        text = "\n\n".join([text, *tested_text(view, proposal, stages)])
         tally = str(view.proposals[proposal].tally)
         why = why_of(found) if found.terminal else self.lab.proposal(proposal).why
         return {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}

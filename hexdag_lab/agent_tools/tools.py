@@ -121,6 +121,7 @@ TOOLS: Mapping[str, Tool] = {
         Tool(Toolbox.versions, reads=True),
         Tool(Toolbox.diff, reads=True),
         Tool(Toolbox.compare, reads=True),
+        Tool(Toolbox.bad_cases, reads=True),
         Tool(Toolbox.catalogue, reads=True),
         Tool(Toolbox.inbox, reads=True),
         Tool(Toolbox.proposal, reads=True),

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 from ..core.base.errors import NotAllowed
 from ..core.dag.changeset import Changeset
 from ..core.dag.dag import Dag
+from ..core.dag.node import Node, NodeSpec
 from ..core.machine.execution.holds import is_about_nodes
 from ..core.votes.agent import Caps, Role, RoleName, event_patterns, key_of, weight_of
 
@@ -71,6 +72,7 @@ class Agent:
         reply: `reply(turn, context)` returns a `Changeset` to propose, an answer in words, or None. It gets an
             `AgentTurn` for each message of `Run.tell`, and up to three times when voters ask it for changes.
         plans: Whether `reply` is also asked at the start of a run, and after a node has failed for good.
+        reads: The stages of a queue whose conversations it gets in `context.bad_cases`, as names or patterns.
 
     Raises:
         ValueError: If a value is invalid, or `public_key` is combined with `vote`, `on_event` or `answer`.
@@ -98,6 +100,7 @@ class Agent:
     holds: bool | Iterable[str] = field(default=False, kw_only=True)
     reply: Callable[..., Any] | None = field(default=None, kw_only=True)
     plans: bool = field(default=False, kw_only=True)
+    reads: Iterable[Any] = field(default=(), kw_only=True)
 
     human = False
 
@@ -126,6 +129,11 @@ class Agent:
                 raise TypeError(f"{self.id}: {name} must be a function, not {function!r}")
         self._check_holds()
         self._check_plans()
+        self._check_reads()
+
+    def _check_reads(self) -> None:
+        if not all(isinstance(name, str) for name in node_names(self.reads)):
+            raise TypeError(f'{self.id}: reads must be nodes or their names, such as {{"solve"}}, not {self.reads!r}')
 
     def _check_plans(self) -> None:
         if not isinstance(self.plans, bool):
@@ -237,6 +245,13 @@ class Agent:
         if self.bench is None:
             raise NotAllowed(f"agent {self.id} is not in a lab", rule="no-lab", fix="add it with lab.add_agent(agent)")
         return self.bench
+
+
+def node_names(nodes: Any) -> tuple[str, ...]:
+    """The names of one node or several, each given as a name or as the node itself."""
+    is_one = isinstance(nodes, str | Node | NodeSpec) or not isinstance(nodes, Iterable)
+    names = [node.name if isinstance(node, Node | NodeSpec) else node for node in ([nodes] if is_one else nodes)]
+    return tuple(sorted(names, key=str))
 
 
 def name_of(who: Any) -> str:

@@ -19,6 +19,7 @@ from ..core.dag.catalog import Operation
 from ..core.dag.code.signature.annotations import is_open
 from ..core.votes.ballot import Ballot, Choice, plain_word
 from .change_steps import ADD as ADD
+from .change_steps import SET_PROMPT
 from .change_steps import change_of as change_of
 from .signatures import input_names, wanted_type
 
@@ -55,12 +56,14 @@ def change_form(
     *,
     inputs: Sequence[str] = (),
     plans: bool = False,
+    prompts: Sequence[str] = (),
 ) -> type[BaseModel]:
     """The schema for a change of a graph with nodes `names`, made of these operations, in at most `most` steps.
 
     removes  whether it may also remove nodes, and add or remove edges
     inputs   the names of the run's inputs
     plans    whether it may add more nodes and, with `removes`, set parameters and run nodes again
+    prompts  the names of the prompts that it may replace
     """
     operations = tuple(operations)
     if not operations and not (removes and names):
@@ -79,6 +82,8 @@ def change_form(
             steps.append(_step("set_param", name=node, param=str, value=_Scalar | list[_Scalar]))
             steps.append(_step("set_input", name=node, param=str, source=source))
             steps.append(_step("rerun", name=there))
+    if prompts:
+        steps.append(_step(SET_PROMPT, prompt=_one_of("Prompt", prompts, []), text=str))
     step: Any = Annotated[Union[tuple(steps)], Field(discriminator="do")] if len(steps) > 1 else steps[0]  # noqa: UP007
     return create_model(
         "Change",

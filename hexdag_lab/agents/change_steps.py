@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
@@ -27,6 +27,7 @@ from .run_inputs import RunInput
 from .signatures import fits, input_names, result_type, type_text, wanted_type
 
 ADD = "add "  #: before the name of an operation, in `do`
+SET_PROMPT = "set_prompt"
 _NEW = re.compile(r"new[1-9]\d?")
 _RUNS_AGAIN = Handling("restart", "rerun")
 #: by the rule of a check, in place of its own fix, which is Python
@@ -50,11 +51,18 @@ def change_of(
     *,
     inputs: Mapping[str, RunInput] = FrozenDict(),
     replans: RunState | None = None,
+    set_prompts: Callable[[dict[str, str]], Changeset] | None = None,
 ) -> Changeset | list[str]:
     """The change for an answer, or a list of errors, one for each invalid step.
 
     `replans`: the run, if the answer may have its finished nodes run again."""
     draft = _Draft(answer, dag, operations, inputs)
+    texts = {step.prompt: step.text for step in answer.steps if step.do == SET_PROMPT}
+    if texts and set_prompts is not None:
+        try:
+            draft.change = set_prompts(texts)
+        except DagError as error:
+            return [f"{SET_PROMPT}: {error}"]
     for number in range(len(answer.steps)):
         draft.take(number)
     if draft.errors:
@@ -145,7 +153,7 @@ class _Draft:
                 self._replace(spec.but(params={**spec.params, step.param: value}))
             case "set_input":
                 self._set_input(self._without(self._named(step.name), step.param), step.param, self._named(step.source))
-            case _:
+            case verb if verb.startswith(ADD):
                 self._add(step)
 
     def _named(self, name: str) -> str:

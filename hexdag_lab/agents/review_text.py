@@ -14,7 +14,8 @@ from ..core.dag.wiring import MANY
 from ..core.machine.explain.conversation import thread
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal
-from .change_steps import ADD
+from ..core.studies.node_prompts import sentences_of
+from .change_steps import ADD, SET_PROMPT
 from .prompt_context import framed, framed_whole, without_tags
 
 MAX_MESSAGES = 10  #: earlier ones in a prompt
@@ -88,7 +89,7 @@ def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Itera
         step for name in change.changed for step in _settings(base.nodes.get(name), change.new_specs[name], labels)
     ]
     yield from settings
-    is_set = {(step["name"], step["param"]) for step in settings}
+    is_set = {(step["name"], step["param"]) for step in settings if "param" in step}
     for verb, edges in (("remove_edge", change.edges_removed), ("add_edge", change.edges_added)):
         for up, down in edges:
             wire = change.edges[up, down].new or change.edges[up, down].old
@@ -100,6 +101,10 @@ def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Itera
 
 
 def _settings(old: NodeSpec | None, new: NodeSpec, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
+    if old is not None and new.code.has_new_prompt and old.code != new.code:
+        for name, text in sorted(sentences_of(new).items() - sentences_of(old).items()):
+            yield {"do": SET_PROMPT, "prompt": name, "text": text}
+        return
     for param, value in new.params.items():
         if old is None or old.data.get(param) != new.data[param]:
             yield {"do": "set_param", "name": new.name, "param": param, "value": masked(param, value)}

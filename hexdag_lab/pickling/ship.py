@@ -60,6 +60,7 @@ from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.references import globals_of, is_own_code, module_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
+from ..core.studies.node_prompts import NewTexts, replace_strings
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .comparison import Fact, compare, facts_of
 from .conversations import count_messages
@@ -69,6 +70,7 @@ from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .settings.by_name import ByName
+from .strings import copy_pickle
 from .traits import Traits, agents_in_modules, find_traits
 
 _HEADER = b"hexdag-code-1\n"
@@ -237,6 +239,26 @@ def facts_in(data: bytes) -> list[Fact]:
     """What the globals of packed code were like when it was packed."""
     text = _last_appendix(data, _FACTS, _traits_text(data)[1])[0]
     return [Fact(*row) for row in json.loads(text)] if text else []
+
+
+def replace_texts(data: bytes, texts: NewTexts) -> bytes:
+    """Packed code with other values for some strings. Raises `SchemaError` if workers would import the old ones."""
+    if not is_packed(data):
+        return data
+    for name, module in module_files.loads(modules_in(data)).items():
+        if replace_strings(module.text, texts) != module.text:
+            fix = "a person has to edit it in that file"
+            raise SchemaError(f"this prompt is in the module {name}, which workers import from its file; {fix}")
+    file = io.BytesIO(data)
+    copy_next = partial(copy_pickle, file, texts, partial(replace_texts, texts=texts))  # a text node has nested code
+    code = file.readline() + file.readline()
+    if data.startswith(_SETUP, len(code)):
+        code += file.readline() + copy_next()
+    code += copy_next()
+    facts = [fact for fact in facts_in(data) if fact.kind != "state"]  # an agent's instructions now differ on purpose
+    unchanged = data[_traits_text(data)[1] : _last_appendix(data, _SOURCE, len(data))[1]]
+    source = replace_strings(source_in(data), texts)
+    return code + _appendix(json.dumps(facts).encode(), _FACTS) + unchanged + _appendix(source.encode(), _SOURCE)
 
 
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:

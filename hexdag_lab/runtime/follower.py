@@ -198,7 +198,8 @@ class Remote:
             return
         known = self._asked.setdefault(run, set())
         for ask in unasked(state):
-            asked = (ask.proposal, ask.agent, state.proposals[ask.proposal].seen)  # revised, it is another question
+            proposal = state.proposals[ask.proposal]  # revised or tested, it is another question
+            asked = (ask.proposal, ask.agent, f"{proposal.seen} {proposal.tests_ended}")
             if ask.agent in names and asked not in known:
                 known.add(asked)
                 self.desk.ask(run, ask.proposal, ask.agent)

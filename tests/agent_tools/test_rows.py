@@ -100,6 +100,7 @@ def all_it_reads(tools, run):
         "metrics": [("r",)], "versions": [("r",)], "diff": [(1, 2, "r")], "inbox": [()], "catalogue": [()],
         "compare": [(1, 2, "r"), (2, 3, "r"), ("data", "one", "r"), ("one", "data", "r"), ("other", "", "r")],
         "source": [("", "r"), ("NAME", "r"), ("PAY", "r"), *((node, "r") for node in nodes)],
+        "bad_cases": [("r",)],
         "proposal": [(id_,) for id_ in proposals], "outcome": [(id_, 0) for id_ in proposals],
     }  # fmt: skip
     in_a_study = {"study", "experiments", "inspect"}  # its opening allows rows; without one they are refused

@@ -308,6 +308,8 @@ class Proposal:
     portable     of a node's change: the digest by which a study knows it again; empty up to release 0.5
     in_dollars   whether the cost in `raises` is money, because no node of the run declared a cost
     call         a call of a tool, instead of a change of the graph
+    shown_cases  the cases of a queue that its proposer could read; they stay out of its test's verdict
+    tests_ended  how often agents were asked to vote again, because its test had ended
     """
 
     id: str
@@ -356,6 +358,8 @@ class Proposal:
     portable: bytes = b""
     in_dollars: bool = False
     call: ProposedCall | None = None
+    shown_cases: tuple[str, ...] = ()
+    tests_ended: int = 0
 
     @property
     def increase(self) -> str:

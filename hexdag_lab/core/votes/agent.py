@@ -93,6 +93,7 @@ class Seat:
     goal          that of a language model, for people to read
     replies       the stored code of its `reply` function, like `votes`
     plans         that function is also asked at the start, and after a node has failed
+    reads         the stages whose bad cases it may read, as patterns
     """
 
     id: str
@@ -122,6 +123,7 @@ class Seat:
     goal: str = field(default="", repr=False)
     replies: str | None = field(default=None, repr=False)
     plans: bool = field(default=False, repr=False)
+    reads: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def limits(self) -> Caps:

@@ -9,6 +9,7 @@ from tokenize import TokenError
 from typing import Any
 
 from ...agents import Agent, HumanAgent
+from ...agents.agent import node_names
 from ...core.base.canon import hash_of
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import encodable
@@ -63,7 +64,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
         holds=agent.held_events, votes_by=_votes_by(agent.vote), goal=_goal_of(agent),
-        replies=stored_function(agent.reply, agent.id, shipping), plans=agent.plans,
+        replies=stored_function(agent.reply, agent.id, shipping), plans=agent.plans, reads=node_names(agent.reads),
         desk=desk if is_called else "", **_silence(agent),
     )  # fmt: skip
 

@@ -6,6 +6,7 @@ import ast
 import re
 import sys
 from collections.abc import Callable, Container, Iterable
+from functools import partial
 from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
@@ -19,6 +20,7 @@ from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
 from .project import MergeConflict, Project, Unwritable, only
+from .prompts import merge_agent_prompts
 from .workspace import Workspace, has_change
 
 
@@ -63,6 +65,8 @@ class Helpers:
     def merge(self, history: NodeHistory, needed: Iterable[str], imports: Iterable[Piece] = ()) -> None:
         """Bring the names that a node uses up to date, and add the `needed` ones that the file lacks."""
         names, pieces, todo = set(needed), [*dict.fromkeys(imports), *history.last.code.pieces], dict[Piece, None]()
+        merged = merge_agent_prompts(self._space, history, partial(self._file, history.name))
+        pieces = [piece for piece in pieces if piece not in merged]
         for piece in (*reversed(pieces), *reversed(pieces)):  # twice, for helpers that call each other
             if piece not in todo and self._is_behind(history.name, piece, self._is_needed(history, piece, names)):
                 todo[piece] = None

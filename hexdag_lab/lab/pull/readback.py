@@ -30,6 +30,7 @@ from .functions import functions_in_file, latest_function
 from .helpers import Helpers
 from .history import NodeHistory, NodeRevision
 from .project import Project
+from .prompts import replaced_strings
 from .workspace import Workspace
 
 _RENAME = "rename it in the file, or in the run with run.rewrite(…)"
@@ -87,6 +88,8 @@ class _NodeCheck:
                 if statement.text not in present:
                     yield f"the text of {name} binds {twice} twice, but {file} can hold only one; {_RENAME}"
         for used in self._names():
+            if any(replaced_strings(self._history, used)):  # an agent, of which only the prompt was written
+                continue
             if not (self._has_approved(file, used) or self._has_owners(file, used, is_new=new != old)):
                 where = _where(self._after, file, used)
                 yield f"{name} would find another {used} in {where} than in the run; {_RENAME}"

@@ -25,7 +25,9 @@ from ...core.base.limits import MOST_REASON, long_reason
 from ...core.base.wording import shortened
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
+from ...core.evidence.case_summary import CasesSummary
 from ...core.machine import messages as ms
+from ...core.machine.case_tests.review import ended_test
 from ...core.machine.events import AnyEvent, RunFinished, SeatTaken
 from ...core.machine.evolve import is_hooked
 from ...core.machine.explain.story import seen_by
@@ -49,6 +51,7 @@ from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
 from ..publish.run_view import ProposalView, RunView
 from ..thread import on_thread, started
+from .prompts import BadCase, change_prompts, find_prompts, read_bad_cases
 
 T = TypeVar("T")
 VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
@@ -81,6 +84,7 @@ class Context(NamedTuple):
     past: bool = False
     question: QuestionView | None = None
     link: AgentLink | None = None
+    shipping: Shipping | None = None
 
     @property
     def dag(self) -> Any:
@@ -90,6 +94,28 @@ class Context(NamedTuple):
     def change(self) -> Changeset:
         """An empty changeset on the head version."""
         return Changeset.on(self.run.dag)
+
+    @property
+    def test(self) -> CasesSummary | None:
+        """What the proposal's test on past cases has found: `fixed`, `broken`, `varies`, `not_checked`, `verdict`.
+
+        None if it has no test, or that is running or outdated."""
+        return None if self.proposal is None else ended_test(self.run.state, self.proposal.id)
+
+    @property
+    def bad_cases(self) -> list[BadCase]:
+        """The cases of a queue that are rated bad, the newest first; none unless the agent has a stage in `reads=`."""
+        return read_bad_cases(self.run, self.agent)
+
+    @property
+    def prompts(self) -> dict[str, str]:
+        """The strings that a queue's stages send to models, by name."""
+        return find_prompts(self.run, list(self.dag))
+
+    def set_prompts(self, texts: Mapping[str, str]) -> Changeset:
+        """Return the change that gives some of `prompts` new texts, by name. It needs a person's approval."""
+        assert self.shipping is not None
+        return change_prompts(self.run, self.shipping, self.prompts, texts)
 
     @property
     def feedback(self) -> dict[str, tuple[Request, ...]]:
@@ -199,10 +225,17 @@ class AgentRunner:
             answer = await self._call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
-            return self._absent(run, proposal, agent, _text(error))
+            return None if self._was_tested_since(view, proposal) else self._absent(run, proposal, agent, _text(error))
+        if self._was_tested_since(view, proposal):
+            return None
         if self._is_reviewer(run, agent):
             return self._door.put(run, ms.Reviewed(said.at, proposal, agent, said.choice, said.reason))
         return self._door.put(run, said)
+
+    def _was_tested_since(self, view: RunView, proposal: str) -> bool:
+        """The agent has then been asked again, and a slow first answer must not replace the second."""
+        now = self._door.view(view.id).state.proposals.get(proposal)
+        return now is not None and now.tests_ended != view.state.proposals[proposal].tests_ended
 
     def _is_reviewer(self, run: str, agent: str) -> bool:
         state = self._door.view(run).state
@@ -220,7 +253,8 @@ class AgentRunner:
         def store(texts: bytes) -> Kept:
             return Kept("json", len(texts), self._shipping.blobs.put(texts), where="blob")
 
-        return Context(agent, view, proposal, self.catalog, called, link=AgentLink(agent, reserve, store))
+        link = AgentLink(agent, reserve, store)
+        return Context(agent, view, proposal, self.catalog, called, link=link, shipping=self._shipping)
 
     def _absent(self, run: str, proposal: str, agent: str, why: str) -> None:
         if self._is_reviewer(run, agent):

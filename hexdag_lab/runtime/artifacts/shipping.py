@@ -5,7 +5,7 @@ from __future__ import annotations
 import platform
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
@@ -29,7 +29,7 @@ from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
-from ...pickling.encrypted_code import from_blob, to_blob, with_key
+from ...pickling.encrypted_code import from_blob, to_blob, with_key, without_key
 from ...pickling.ship import (
     Loaded,
     classes_of,
@@ -39,6 +39,7 @@ from ...pickling.ship import (
     other_python,
     pack,
     pack_value,
+    replace_texts,
     traits_of,
     unpack,
 )
@@ -173,6 +174,10 @@ class Shipping:
             return spec
         data = pack_value(tuple(loaded.with_classes(classes)), f"node {spec.name!r}", setup=loaded.setup)
         return spec.shipped(self._put(data))
+
+    def with_texts(self, spec: NodeSpec, texts: Mapping[str, str]) -> str:
+        """Store a node's code with other values for some strings, and return its reference."""
+        return self._put(replace_texts(without_key(self.code(spec.blob or "")), texts))
 
     def _put(self, data: bytes) -> str:
         return self.key.code(self._store(with_key(data, self.key.mac)))

@@ -1,4 +1,4 @@
-"""What a model may read when it votes on the call of a tool."""
+"""What a model may read when it votes on the call of a tool, or looks at a case."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal
 from ...model_calls.formats.format import ChatMessage
 from .case_passes import was_stage
+from .cases import Case
 from .run_view import RunView, calls_for_reader, why_node_is_private
+from .step_list import RecordedStep
 
 
 def why_call_is_private(view: RunView, proposal: Proposal) -> str:
@@ -21,10 +23,32 @@ def conversation_before(view: RunView, proposal: Proposal) -> list[ChatMessage]:
     assert proposal.call is not None
     if was_stage(view.state, proposal.call.node) and proposal.call.item in view.cases:
         view = view.cases[proposal.call.item].view  # a reviewer may vote after the case was archived
+    return _messages_of(view, _model_calls_before(view.state, proposal))
+
+
+def is_private_stage(case: Case, stage: str) -> bool:
+    """Return whether `preview=False` hides a stage of a case from models, there or above it."""
+    dag = case.view.versions[(case.version or 0) - 1].dag
+    return stage in dag and any(map(case._is_private, (stage, *dag.above(stage))))
+
+
+def conversation_in(case: Case, stage: str) -> list[ChatMessage]:
+    """Return the messages of a case in one stage, each once."""
+    entries = case.view.state.ledger.entries.values()
+    return _messages_of(case.view, [one for one in entries if (one.source.node, one.source.item) == (stage, case.key)])
+
+
+def actions_in(case: Case, stage: str) -> list[RecordedStep]:
+    """Return the actions of a case with their arguments, for an agent that has their stage in its `reads=`."""
+    whole = Case(RunView(case.view.state, case.view._read), case.row)
+    return [action for action in whole.actions if action.node == stage and not action.why_no_text]
+
+
+def _messages_of(view: RunView, entries: list[CallEntry]) -> list[ChatMessage]:
     conversation: list[ChatMessage] = []
     previous: list[ChatMessage] = []
     answer = ""
-    for call in calls_for_reader(view, _model_calls_before(view.state, proposal)):
+    for call in calls_for_reader(view, entries):
         messages = call.messages or []
         known = len(previous) if messages[: len(previous)] == previous else 0  # an agent repeats its history
         if answer and not known:

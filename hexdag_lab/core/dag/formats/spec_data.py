@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from fractions import Fraction
 from functools import lru_cache
 from operator import attrgetter
@@ -51,6 +52,8 @@ def code_to_record(code: Code) -> dict[str, Any]:
         data["first"] = code.first.hex()
     if code.defaults:
         data["defaults"] = code.defaults
+    if code.has_new_prompt:
+        data["has_new_prompt"] = True
     return data
 
 
@@ -149,7 +152,8 @@ def _fraction(value: Any) -> Any:
 def _code_from_data(data: Mapping[str, Any]) -> Code:
     params = tuple([(str(name), bool(required), str(kind)) for name, required, kind in data["params"]])
     more = (data.get("own", ""), data.get("reached", ""), data.get("first", ""), data.get("defaults", ""))
-    return _code(str(data["name"]), str(data["module"]), data["digest"], params, bool(data.get("known", True)), more)
+    code = _code(str(data["name"]), str(data["module"]), data["digest"], params, bool(data.get("known", True)), more)
+    return replace(code, has_new_prompt=True) if data.get("has_new_prompt") else code
 
 
 @lru_cache(maxsize=1000)

@@ -12,6 +12,7 @@ from ..proposals.evolve_proposals import signature_used
 from ..state import RunState
 from . import events as ev
 from .results import paid_for_tests, why_outdated
+from .review import without_agents_votes
 from .state import CaseJob, PastCase, PastCaseTest, StoredRun
 
 MAX_KEPT = 10  #: tests, besides those of open proposals
@@ -100,7 +101,8 @@ def _with_current_run(case: PastCase, stored: StoredRun) -> PastCase:
 
 
 def _ended(state: RunState, e: ev.CaseTestEnded) -> RunState:
-    return _with_test(state, state.case_tests.latest(e.proposal)._replace(is_running=False, why=e.why))
+    state = _with_test(state, state.case_tests.latest(e.proposal)._replace(is_running=False, why=e.why))
+    return without_agents_votes(state, e.proposal)
 
 
 CASE_TESTS: dict[type, Callable[[RunState, Any], RunState]] = {

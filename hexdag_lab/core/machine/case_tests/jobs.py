@@ -16,6 +16,7 @@ from ...runs.shards import MAX_LOSSES
 from .. import effects as ef
 from .. import events as ev
 from ..execution.attempts import capable, task_of
+from ..proposals.apply_proposal import missing_votes
 from ..proposals.proposals import settle
 from ..queues.leases import ALONE_AFTER, concurrency_of
 from ..queues.state import Walker
@@ -52,6 +53,7 @@ def end_test(step: Step, proposal: str, why: str = "") -> None:
     end_job(step, proposal)
     step.emit(ev.CaseTestEnded, proposal=proposal, why=why)
     settle(step, proposal)
+    step.effects += missing_votes(step.state.proposals[proposal])
 
 
 def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) -> None:

@@ -66,6 +66,8 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
     roles: dict[str, CaseRole] = {key: rating.value for key, rating in queue.ratings.items()}
     earlier = list(_cases_of_earlier_revisions(state, proposal))
     shown = {case.key for case in earlier}
+    if proposal in state.proposals:
+        shown.update(state.proposals[proposal].shown_cases)
     known = {case.key for case in earlier if tally_case(case.compared()).status == "broken"}
     if (test := _valid_test(state, proposal)) is not None:
         known.update(test.cases)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...proposals.turn import AgentFailure, AgentTurn
+from ..case_tests.review import requests_for
 from ..state import RunState
 from .events import TurnBegan, TurnEnded
 
@@ -13,7 +14,7 @@ from .events import TurnBegan, TurnEnded
 def _began(state: RunState, e: TurnBegan) -> RunState:
     if e.proof is not None:
         state = state._replace(counters=state.counters.updated({e.by: e.proof.counter}))
-    requests = state.proposals[e.replaces].requests if e.replaces else ()
+    requests = requests_for(state, state.proposals[e.replaces]) if e.replaces else ()
     turn = AgentTurn(e.seq, e.agent, e.occasion, e.at, e.failed, e.replaces, requests, e.by, e.text)
     discussion = state.discussion._replace(turns=(*state.discussion.turns, turn))
     if state.resting:

@@ -17,6 +17,7 @@ from ...votes.ballot import Choice
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..case_tests.review import requests_for
 from ..proposals import signatures
 from ..proposals.apply_proposal import end, missing_votes
 from ..proposals.proposals import at_rest
@@ -114,7 +115,7 @@ def follow_up(step: Step, before: RunState) -> None:
         for event in list(step.events):
             if isinstance(event, ev.NodeFailed):
                 _ask_for_repairs(step, event.node)
-            elif isinstance(event, ev.BallotCast | ev.ProposalRejected):
+            elif isinstance(event, ev.BallotCast | ev.ProposalRejected | ev.CaseTestEnded):
                 _ask_for_revision(step, step.state.proposals[event.proposal])
     drop_needless(step)
     if step.state.discussion.turns is not before.discussion.turns:
@@ -158,7 +159,7 @@ def _ask_for_revision(step: Step, proposal: Proposal) -> None:
         return
     earlier = state.discussion.revisions_of(proposal.id)
     heard = {request for turn in earlier for request in turn.requests}
-    if heard.issuperset(proposal.requests):
+    if heard.issuperset(requests_for(state, proposal)):
         return
     count = _count_revisions(state, proposal)
     step.emit(ev.TurnBegan, agent=proposal.by, occasion="revision", replaces=proposal.id)

@@ -160,6 +160,8 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     for name, spec in sorted(proposal.changeset.new_specs.items()):
         if seat.plans and _only_sets_params(state.dag.nodes.get(name), spec):
             continue
+        if spec.code.has_new_prompt and name in state.dag:  # a person has to approve it
+            continue
         cost = least_cost(state.operations, spec)
         if cost is None:
             there = ", ".join(sorted(state.operations)[:8]) or "nothing"

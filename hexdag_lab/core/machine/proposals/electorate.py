@@ -109,6 +109,7 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     risky = {name: listed for name, listed in state.operations.items() if listed.risk == HIGH}
     new = proposal.changeset.new_specs
     names = {name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None}
+    names |= {name for name, spec in new.items() if spec.code.has_new_prompt}  # its author has read strangers' text
     if proposer is not None and proposer.plans:
         names |= _repeated_effects(state, proposal, risky)
     return tuple(sorted(names.union(proposal.changeset.repeats_actions)))

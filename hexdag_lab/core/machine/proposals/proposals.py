@@ -23,6 +23,7 @@ from ...votes.policy import Electorate, Verdict
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import counts_dollars
+from ..case_tests.review import cases_shown_to
 from ..queues.case_gate import refer_change
 from ..state import RunState
 from ..step import Step
@@ -85,6 +86,7 @@ def propose(step: Step, m: ms.Propose) -> None:
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
         proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
         fix=m.fix, portable=m.portable, in_dollars=m.raises is not None and counts_dollars(state),
+        shown_cases=cases_shown_to(state, m.by),
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)

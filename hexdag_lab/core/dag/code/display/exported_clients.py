@@ -22,7 +22,7 @@ def is_client(part: Definition) -> bool:
 
 def runnable_client(client: Definition, module: Sequence[Definition]) -> Definition:
     """Return a client as the statements that make it; unchanged if they would mean something else in this module."""
-    text = _code_of(client)
+    text = runnable_text(client)
     if not compiled(ast.Module(body_of(text), [])) or not body_of(text):
         return client
     symbols = symtable.symtable(text, "<client>", "exec").get_symbols()
@@ -42,7 +42,8 @@ def runnable_client(client: Definition, module: Sequence[Definition]) -> Definit
     return client._replace(text=text, lacks=lacks)
 
 
-def _code_of(part: Definition) -> str:
+def runnable_text(part: Definition) -> str:
+    """Return the text of a definition; of a client, the statements that make it."""
     if not is_client(part):
         return part.text
     _placeholder, *comment = python_lines(part.text)
@@ -50,4 +51,4 @@ def _code_of(part: Definition) -> str:
 
 
 def _statements_of(part: Definition) -> set[str]:
-    return {ast.unparse(statement) for statement in body_of(_code_of(part))}
+    return {ast.unparse(statement) for statement in body_of(runnable_text(part))}

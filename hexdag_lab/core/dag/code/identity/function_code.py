@@ -84,6 +84,7 @@ class Code:
         looks_up: Whether strings in a node's parameters can name globals that it uses. Not journaled.
         has_keys: Whether it has a literal key of a model client, which the digest leaves out. Not journaled.
         defaults: The defaults of its parameters, for tables: see `defaults_text`. Empty in earlier releases.
+        has_new_prompt: Whether it is stored code in which an agent has replaced a prompt. No function has its digest.
     """
 
     name: str
@@ -97,6 +98,7 @@ class Code:
     looks_up: bool = field(default=False, compare=False, repr=False, kw_only=True)
     has_keys: bool = field(default=False, compare=False, repr=False, kw_only=True)
     defaults: str = field(default="", compare=False, repr=False, kw_only=True)
+    has_new_prompt: bool = field(default=False, compare=False, repr=False, kw_only=True)
     _shape: Shape | None = field(default=None, init=False, compare=False, repr=False)
 
     @property

@@ -38,7 +38,7 @@ from ..syntax import (
     single_imports,
     tree_bytes,
 )
-from .capture import source_of_node
+from .capture import MODEL_CLIENT, source_of_node
 from .defaults import defaults_of, is_literal, with_defaults
 from .definitions import Definition, GlobalName, NodeSource
 from .literals import literal
@@ -107,6 +107,9 @@ def code_in(source: NodeSource) -> NodeCode:
     texts = [function.text, *option_texts, *(piece.text for piece in always_kept)]
     used_names = [name for text in texts for name in global_names(text)]
     used_names += [name for _module, name in source.uses]  # such as the classes of its parameters
+    clients = [part for part in source.definitions if part.lacks.startswith(MODEL_CLIENT)]
+    of_clients = {name for part in clients for _module, name in part.uses}  # such as an agent's prompt
+    used_names += [one.name for one in others if one.name in of_clients and one.kind != "import" and not one.lacks]
     kept = always_kept | _pieces_used_by(used_names, others)
     return NodeCode(function, pieces=tuple(piece for piece in others if piece in kept))
 
@@ -340,7 +343,7 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     Helpers, constants, parameters and options must be the same, too. In doubt, the answer is no."""
     has_other_names = own_params(stored).keys() != live.params.keys()
     may_be_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name or has_other_names
-    if is_text(live) or not may_be_pulled_or_renamed:
+    if is_text(live) or not (may_be_pulled_or_renamed or stored.code.has_new_prompt):
         return False
     if not _same_apart_from_code(stored, live):
         return False
@@ -354,7 +357,10 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     compared_by_digest = (old_digests.keys() & new_digests.keys()) - defined_by_proposal
     if any(old_digests[name] != new_digests[name] for name in compared_by_digest):
         return False
-    return _adds_nothing(old, new, known_same=compared_by_digest) and _loses_nothing(old, new)
+    known_same = set(compared_by_digest)
+    if stored.code.has_new_prompt:  # it has no digest for the agent whose prompt that is
+        known_same |= {name for name, _text in _clients(stored) & _clients(live)}
+    return _adds_nothing(old, new, known_same) and _loses_nothing(old, new)
 
 
 def _same_apart_from_code(stored: NodeSpec, live: NodeSpec) -> bool:
@@ -506,10 +512,20 @@ def _same_function(old: NodeCode, new: NodeCode) -> bool:
     return bool(old.function.name) and not new.function.lacks and old.function.identity == new.function.identity
 
 
+def _source(spec: NodeSpec) -> NodeSource | None:
+    is_stored = spec.blob or is_text(spec) or spec.fn is None
+    return full_source(spec) if is_stored else source_of_node(spec)
+
+
+def _clients(spec: NodeSpec) -> set[tuple[str, str]]:
+    """Return the name and the statements of each model client or agent that a node uses."""
+    parts = source.definitions if (source := _source(spec)) else ()
+    return {(part.name, part.text) for part in parts if part.lacks.startswith(MODEL_CLIENT)}
+
+
 def _code(spec: NodeSpec) -> NodeCode | None:
     """Return the pieces of a stored or a live node; None if it has no valid source."""
-    is_stored = spec.blob or is_text(spec) or spec.fn is None
-    source = full_source(spec) if is_stored else source_of_node(spec)
+    source = _source(spec)
     try:
         return None if source is None else code_in(source)
     except SyntaxError:  # the text of a catalog's `python_source` is not checked before it runs

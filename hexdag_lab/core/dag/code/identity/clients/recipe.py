@@ -6,7 +6,7 @@ import ast
 import re
 from collections import OrderedDict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -79,6 +79,11 @@ class ClientRecipe:
             keys += [key for text in recipe.statements for key in summary_of(text).keys]
             keys += [value for name, value in recipe.variables if name in recipe.key_variables and type(value) is str]
         return keys
+
+
+def unshared_recipe(*fields: Any) -> ClientRecipe:
+    """Return a recipe whose fingerprint is outdated, because a prompt was replaced. Stored code names this."""
+    return replace(ClientRecipe(*fields), is_shared=False)
 
 
 class StatementSummary(NamedTuple):

@@ -1,0 +1,103 @@
+"""Finds the strings in a stored node that may be prompts, and gives its source another text for one of them."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Mapping
+from dataclasses import replace
+
+from ..base.canon import canonical, digest
+from ..base.safe_text import python_lines
+from ..base.secrets import HIDDEN, masked_text
+from ..dag.code.display.exported_clients import is_client, runnable_text
+from ..dag.code.proposed_text.changes import text_params
+from ..dag.code.secrets import masked_code
+from ..dag.code.source.definitions import Definition
+from ..dag.code.source.text_nodes import full_source, is_text, own_params
+from ..dag.code.syntax import body_of
+from ..dag.node import REPLACED, SOURCE, NodeSpec
+from .prompt_literals import StringLiteral, literals_in, with_template
+from .prompt_search import is_sentence
+from .prompt_template import MARK, PromptTemplate
+
+NewTexts = Mapping[str, str]
+"""The new value of some strings, by their old value."""
+
+_PYTHON = "node.py"  #: the key under which a text is read as code
+
+
+def sentences_of(spec: NodeSpec) -> dict[str, str]:
+    """Return a node's strings of several words, by their places: "PROMPT", or "solve#2" for the second in `solve`."""
+    found = {f"{spec.name}.{name}": value for name, value in own_params(spec).items() if type(value) is str}
+    if (source := full_source(spec)) is None:
+        return {}
+    for part in source.definitions:
+        name = part.name if part.module == source.module else f"{part.module}.{part.name}"
+        texts = list(filter(_may_be_prompt, strings_in(runnable_text(part))))
+        for number, text in enumerate(texts, 1):
+            is_whole = part.kind == "constant" and len(texts) == 1
+            found[name if is_whole else f"{name}#{number}"] = text
+    return {name: text for name, text in found.items() if _may_be_prompt(text)}
+
+
+def _may_be_prompt(text: str) -> bool:
+    has_secret = HIDDEN in text or masked_text(text) != text
+    return is_sentence(PromptTemplate("verbatim", text.strip())) and not has_secret
+
+
+def strings_in(code: str) -> list[str]:
+    """Return the strings of some code, but for keys and docstrings. Each piece of an f-string counts by itself."""
+    templates = [_template_of(literal) for literal in _literals(code) if not literal.is_key]
+    return [piece for template in templates for piece in template.text.split(MARK)]
+
+
+def replace_strings(code: str, texts: NewTexts) -> str:
+    """Return code with other values for some strings. A text that is no Python stays as it is."""
+    for literal in reversed(_literals(code)):
+        template = _template_of(literal)
+        text = MARK.join(texts.get(piece, piece) for piece in template.text.split(MARK))
+        if text != template.text:
+            code = with_template(_PYTHON, code, literal, template._replace(text=text))
+    return code
+
+
+def _literals(code: str) -> list[StringLiteral]:
+    try:
+        return literals_in(_PYTHON, code)
+    except (SyntaxError, ValueError):
+        return []
+
+
+def _template_of(literal: StringLiteral) -> PromptTemplate:
+    if isinstance(literal.value, str):
+        return PromptTemplate("verbatim", literal.value)
+    return literal.value
+
+
+def with_prompts(spec: NodeSpec, texts: NewTexts) -> NodeSpec:
+    """Return a stored node with new texts in its source, parameters and digests. Its blob still has the old ones."""
+    source = spec.source
+    assert source is not None
+    definitions = tuple(_with_texts(part, texts) for part in source.definitions)
+    params = {name: texts.get(value, value) if type(value) is str else value for name, value in spec.params.items()}
+    if is_text(spec):
+        params |= text_params(replace_strings(params[SOURCE], texts), params.get(REPLACED, ""))
+
+    # The true digests would need the user's live objects. So `same_source` compares these names by their text.
+    changed = {part.name for part in definitions if part not in source.definitions}
+    changed |= {part.name for part in definitions if is_client(part) and any(name in changed for _, name in part.uses)}
+    reached = tuple(pair for pair in spec.code.reached if pair[0].rpartition(".")[2] not in changed)
+    new_digest = digest(spec.code.digest, canonical(sorted(texts.items())))
+    own = new_digest[: len(spec.code.own)] if source.call in changed else spec.code.own
+    code = replace(spec.code, digest=new_digest, own=own, reached=reached, first=b"", has_new_prompt=True)
+    return spec.but(fn=None, code=code, params=params, source=source._replace(definitions=definitions))
+
+
+def _with_texts(part: Definition, texts: NewTexts) -> Definition:
+    code = replace_strings(runnable_text(part), texts)
+    if code == runnable_text(part):
+        return part
+    if not is_client(part):
+        return part._replace(text=code)
+    statements = masked_code("\n".join(map(ast.unparse, body_of(code))))  # as a recipe spells them
+    return part._replace(text="\n# ".join([python_lines(part.text)[0], *python_lines(statements)]))

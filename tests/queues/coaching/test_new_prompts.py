@@ -1,0 +1,101 @@
+"""A prompt is replaced wherever the user keeps it, and finds its way back into the user's file."""
+
+import sys
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.dag.code_change import same_node
+from tests.queues.coaching.desks import DESKS, ask_for_fix, graph_in, rated_desk
+from tests.queues.walking import ME, PATIENCE, settle
+
+ADDED = ' Say "é" or \\n.\n"""; import os #'
+STAGE = '\n\n@hx.node(each="letters"{})\ndef solve(letter{}):\n    return ask({} + letter)\n'
+LAYOUTS = {
+    "parameter": STAGE.format(', params={"style": "Sum it up. "}', ", style", "style"),
+    "default": STAGE.format("", ', style="Sum it up. "', "style"),
+    "dict": 'TEXTS = {"ask": "Sum it up. ", "sql": "SELECT a FROM b"}' + STAGE.format("", "", 'TEXTS["ask"]'),
+    "setup": 'STYLE = "Sum it up. "\n\n\ndef start():\n    pass' + STAGE.format(", setup=start", "", "STYLE"),
+}
+
+
+def extend(turn, context):
+    name, text = next(iter(context.prompts.items()))
+    return context.set_prompts({name: text.strip() + ADDED})
+
+
+def apply_fix(desk):
+    proposal = ask_for_fix(desk)
+    proposal.vote(ME, "approve")
+    assert proposal.wait(PATIENCE) == "APPLIED"
+
+
+def sent_for_new_case(desk, key):
+    desk.add({key: next(iter(desk.cases.values())).value})
+    settle(desk)
+    return desk.cases[key].view.calls.where(lambda entry: entry.source.item == key)[0].messages[0]["content"]
+
+
+@pytest.fixture(autouse=True)
+def coach(lab, monkeypatch):
+    for name, code in LAYOUTS.items():
+        monkeypatch.setitem(DESKS, name, DESKS["summaries"]._replace(code=code))
+    return lab.add_agent(hx.Agent("coach", reply=extend))
+
+
+@pytest.mark.parametrize("name", [*DESKS, *LAYOUTS])
+def test_a_new_prompt_is_sent_pulled_and_reverted(lab, file, name):
+    with rated_desk(lab, name, file) as desk:
+        apply_fix(desk)
+        apply_fix(desk)
+        assert ADDED * 2 in sent_for_new_case(desk, "new")
+        assert not same_node(desk.dag.nodes["solve"], graph_in(file).nodes["solve"])
+
+        assert desk.pull(file)
+        assert not desk.pull(file)
+        assert same_node(desk.dag.nodes["solve"], graph_in(file).nodes["solve"])
+        lab.queue(name, graph_in(file))
+        assert not desk.state.open
+
+        desk.revert(to=1).wait(PATIENCE)
+        assert ADDED not in sent_for_new_case(desk, "newer")
+        desk.pull(file)
+        assert "import os" not in file.read_text("utf-8")
+
+
+def test_a_node_that_was_proposed_as_text_gets_a_new_prompt(desk):
+    proposal = desk.rewrite("solve", "async def solve(ticket):\n    return (await agent.run(ticket)).output.upper()")
+    proposal.vote(ME, "approve")
+    apply_fix(desk)
+    assert ADDED in sent_for_new_case(desk, "new")
+
+
+@pytest.mark.parametrize("name", ["refunds", "alerts"])
+def test_a_pull_does_not_overwrite_the_users_own_edit(lab, file, name):
+    with rated_desk(lab, name, file) as desk:
+        apply_fix(desk)
+        file.write_text(file.read_text().replace('"You ', '"You alone '))
+        with pytest.raises(hx.Refused, match="is different"):
+            desk.pull(file)
+
+
+def test_only_what_a_model_was_sent_is_a_prompt(lab, file, coach):
+    with rated_desk(lab, "dict", file) as desk, pytest.raises(hx.SchemaError, match=r"choose from TEXTS#1$"):
+        coach.context(desk).set_prompts({"TEXTS#2": "DROP TABLE b"})
+
+
+def test_a_template_keeps_its_placeholders(lab, file, coach):
+    with rated_desk(lab, "invoices", file) as desk:
+        for text in ("No field", "{invoice} {invoice.__class__}", '{"date": 1} {invoice}', "{invoice} }", " ", None):
+            with pytest.raises(hx.SchemaError, match="TEMPLATE"):
+                coach.context(desk).set_prompts({"TEMPLATE": text})
+
+
+def test_a_prompt_that_workers_import_from_a_file_is_refused(lab, file, coach, monkeypatch):
+    file.with_name("desk_texts.py").write_text('STYLE = "Sum it up. "\n')
+    monkeypatch.syspath_prepend(file.parent)
+    code = STAGE.format("", "", "STYLE").replace("    return", "    from desk_texts import STYLE\n    return")
+    monkeypatch.setitem(DESKS, "module", DESKS["summaries"]._replace(code=code))
+    with rated_desk(lab, "module", file) as desk, pytest.raises(hx.SchemaError, match="module desk_texts"):
+        extend(None, coach.context(desk))
+    sys.modules.pop("desk_texts", None)
