@@ -77,14 +77,14 @@ def _parts(case: Case, rating: Rating) -> Iterator[RatedPart]:
     for tool in dict.fromkeys([*(call.name for call in calls), *by_tool]):
         own = [call for call in calls if call.name == tool]
         parts = [RatedPart(call.node, tool, number, _flat(call.arguments), {}) for number, call in enumerate(own)]
-        yield from _paired(tool, parts, by_tool[tool]) if tool in by_tool else parts
+        yield from _pair_calls(tool, parts, by_tool[tool]) if tool in by_tool else parts
     for stage, result in shown_results(case).items():
         expected = _flat(expect[stage]) if stage in rating.stages else {}
         if result is not None or expected or not calls:
             yield RatedPart(stage, stage, None, _flat(describe(result, is_strict=False)), expected)
 
 
-def _paired(tool: str, calls: list[RatedPart], wanted: Any) -> list[RatedPart]:
+def _pair_calls(tool: str, calls: list[RatedPart], wanted: Any) -> list[RatedPart]:
     """Give each expected call to the closest real one. A list names all calls, so the others are struck out."""
     is_partial = isinstance(wanted, dict)
     unpaired = list(map(_flat, [wanted] if is_partial else wanted or []))
@@ -108,13 +108,13 @@ def _flat(value: Any) -> FieldValues:
     return {} if value == {} else dict(leaves(value))
 
 
-def _nested(fields: FieldValues) -> Any:
+def _nest(fields: FieldValues) -> Any:
     if () in fields:
         return fields[()]
     inner: dict[str, FieldValues] = {}
     for path, value in fields.items():
         inner.setdefault(path[0], {})[path[1:]] = value
-    return {name: _nested(below) for name, below in inner.items()}
+    return {name: _nest(below) for name, below in inner.items()}
 
 
 def _text(fields: FieldValues, path: CellPath) -> str:
@@ -159,8 +159,8 @@ def _expected_of(parts: list[RatedPart]) -> Any:
     if not kept:
         return None
     if len(parts) == 1:
-        return _nested(kept[0][1])
-    return [_nested(_identifying(part, parts) | expected) for part, expected in kept]
+        return _nest(kept[0][1])
+    return [_nest(_identifying(part, parts) | expected) for part, expected in kept]
 
 
 def _identifying(call: RatedPart, calls: list[RatedPart]) -> FieldValues:
