@@ -213,6 +213,8 @@ def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str
 
     state = proposal.run_state
     pictures = card_pictures(state, state.proposals[proposal.id], css_class=css_class)
+    if (test := proposal.last_test) is not None:
+        pictures[PLAIN] = f"{proposal!r}\n{test!r}"
     if not any(has_regions(node.new) for node in state.proposals[proposal.id].changeset.nodes.values()):
         return pictures
     offer = offer_of_cells(proposal)

@@ -128,6 +128,7 @@ def test_a_terminal_markdown_and_a_saved_cell_lead_with_the_test(shop):
     lines = in_terminal(shop.desk, proposal).splitlines()
     assert "Breaks 1 rated case" in lines[1]
     assert len(lines) < 25
+    assert "1 broken" in proposal._repr_mimebundle_()["text/plain"]
     markdown = proposal.to_markdown()
     assert markdown.split("\n\n")[1].startswith("**Breaks 1 rated case")
     assert "| 1 case rated good is right | 1 | 0 |" in markdown

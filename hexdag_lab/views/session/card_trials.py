@@ -38,7 +38,8 @@ class CardTrials:
         for card in cards:
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue
-            id_, view = card["id"], view_of(card["run"])
+            id_ = card["id"]
+            view = view_of(card["run"])
             basis = _basis(view.state, id_)
             if id_ not in known or known[id_][0] != basis:
                 known[id_] = basis, {"trial": _compare(view, id_), "offers": offers_for(view.state, id_, self._viewer)}

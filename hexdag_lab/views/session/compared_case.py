@@ -56,7 +56,7 @@ def compare_case(view: RunView, page: ConversationPage, proposal: str, key: str,
     is_shown = len(sides) == 2 and not any(side._is_private(stage) for side in sides for stage in side.stages)
     before, after = pairs[pair]
     data["faults"] = _faults(before, is_shown=is_shown), _faults(after, is_shown=is_shown)
-    for change in sorted(diff_actions(before.actions, after.actions), key=lambda one: one.change == "text"):
+    for change in sorted(diff_actions(before.actions, after.actions), key=lambda call: call.change == "text"):
         data["actions"].append(changed_action(None, change if is_shown else change._replace(before={}, after={})))
     return data
 
@@ -95,11 +95,12 @@ def _stage(page: ConversationPage, name: str, old: Case | None, new: Case | None
 
 def _part(page: ConversationPage, stage: str, old: Case | None, new: Case | None) -> ConversationData:
     """Return both conversations from their first turn that differs."""
-    current, proposed = _conversation(old, stage), _conversation(new, stage)
+    current = _conversation(old, stage)
+    proposed = _conversation(new, stage)
     is_hidden = any(case._is_private(stage) for case in (old, new) if case)  # such turns would only look equal
     shared = 0
-    for one, other in zip(current.turns, proposed.turns, strict=False):
-        if is_hidden or _content_of(one) != _content_of(other):
+    for before, after in zip(current.turns, proposed.turns, strict=False):
+        if is_hidden or _content_of(before) != _content_of(after):
             break
         shared += 1
     return {

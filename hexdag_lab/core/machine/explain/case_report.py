@@ -78,7 +78,8 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     """Return None for what changes no queue, and for a decided proposal without a test, which may be forgotten."""
     if not changes_queue(state, proposal):
         return None
-    test, summary = test_of(state, proposal.id), summary_of(state, proposal.id)
+    test = test_of(state, proposal.id)
+    summary = summary_of(state, proposal.id)
     if test is None or summary is None:
         return None if proposal.terminal else UNTESTED
     price = f", for {dollars(test.paid)}" if test.paid else ""
@@ -139,7 +140,7 @@ def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
 
 
 def _is_only_reworded(summary: CasesSummary, tool: str, key: str) -> bool:
-    return all(one.change == "text" for one in summary.action_changes.get(key, ()) if one.tool == tool)
+    return all(call.change == "text" for call in summary.action_changes.get(key, ()) if call.tool == tool)
 
 
 def _row_tone(summary: CasesSummary, row: ComparedRow) -> CaseTone:
