@@ -91,6 +91,15 @@ def test_a_case_opens_with_its_actions_results_and_both_conversations(shop):
         assert "compared" not in opened(screen, proposal, "bad")
 
 
+def test_results_that_nothing_has_judged_are_offered_for_reading(shop):
+    proposal = shop.open({"a": "new mug", "b": "new desk"}, tests=()).propose("mean")
+    proposal.test().wait(PATIENCE)
+    with screen_of(shop.lab, shop.desk) as screen:
+        report = card_when(screen, proposal, "ended")["test"]
+    assert report["tone"] == "warn"
+    assert [group["keys"] for group in report["groups"]] == [["a"]]
+
+
 def test_a_private_stage_shows_which_tools_differ_but_no_values(shop):
     @hx.node(each="tickets", preview=False)
     def solve(ticket, book, url, rule="lax"):

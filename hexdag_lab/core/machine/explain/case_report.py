@@ -93,6 +93,10 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
         groups=[group for group in _groups(summary) if group["keys"]],
         verdict="" if summary.running else safe_line(f"Verdict: {summary.verdict}. {summary.why}"),
     )
+    is_judged = summary.fixed or any(row.kind in ("bad", "good", "test") for row in summary.rows)
+    if not is_judged and not summary.objection:  # "breaks none" would read as a pass
+        report["headline"] = "It runs, but no rating or test says what is right. Read the cases."
+        report["tone"] = "warn"
     if summary.is_outdated:
         report["status"] = "outdated"
         report["about"] = f"On v{test.version} it said: {report['headline']}"
@@ -102,7 +106,7 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
 
 
 def _tone_of(summary: CasesSummary) -> CaseTone:
-    """Only a gain is green. A test that had nothing to check breaks no case either."""
+    """Only a gain is green."""
     if summary.broken or summary.verdict == "worse":
         return "bad"
     if summary.running:
