@@ -25,7 +25,7 @@ def solve(ticket, book, url, rule="lax"):
     asked["messages"] += [call, {"role": "tool", "tool_call_id": call["tool_calls"][0]["id"], "content": "found"}]
     httpx.post(f"{url}/chat/completions", json=asked, verify=False)
     answer = ask(url, f"{rule}: {ticket}")
-    if answer == "pay":
+    if answer == "refund":
         refund(book, ticket)
     return f"We {answer} today"
 
@@ -48,7 +48,7 @@ def test_a_proposal_is_tested_after_a_warning_and_its_cases_are_read_side_by_sid
         expect(page.get_by_text("Work thrown away").or_(page.get_by_text("Try it"))).to_have_count(0)
         test.get_by_role("button", name="Test anyway").click()
         test.get_by_role("button", name="Read them").first.click(timeout=90_000)
-        expect(test.locator("del, ins")).to_have_text(["pay", "refuse"])
+        expect(test.locator("del, ins")).to_have_text(["refund", "refuse"])
         expect(test.get_by_role("group", name="v1, asked again")).to_contain_text("refund(")
         expect(test.get_by_role("group", name="proposed")).to_contain_text("strict: old mug")
         expect(test).not_to_contain_text("look it up")  # both sides share it

@@ -45,7 +45,6 @@ def in_terminal(desk, proposal):
 
 
 def test_a_card_follows_its_test_from_the_offer_until_it_is_outdated(shop):
-    shop.script = lambda prompt: answer_to(prompt).ljust(40)  # long enough to cost a cent
     proposal = shop.open().rate().propose("strict")
     may_answer = threading.Event()
     shop.script = lambda prompt: may_answer.wait(PATIENCE) and answer_to(prompt)
@@ -84,7 +83,7 @@ def test_a_case_opens_with_its_actions_results_and_both_conversations(shop):
     assert "too old" in case["rating"]
     assert [(action["tool"], action["change"]) for action in case["actions"]] == [("refund", "dropped")]
     (stage,) = case["stages"]
-    assert stage["result"] == [{"name": "answer", "before": "pay", "text": "refuse"}]
+    assert stage["result"] == [{"name": "answer", "before": "refund", "text": "refuse"}]
     threads = stage["conversations"]["thread"], stage["conversations"]["rewind"]["thread"]
     assert [message["turns"][thread["first"][0]]["text"] for thread in threads] == ["lax: old mug", "strict: old mug"]
     with screen_of(shop.lab, shop.desk, None) as screen:
@@ -103,7 +102,7 @@ def test_results_that_nothing_has_judged_are_offered_for_reading(shop):
 def test_a_private_stage_shows_which_tools_differ_but_no_values(shop):
     @hx.node(each="tickets", preview=False)
     def solve(ticket, book, url, rule="lax"):
-        if ask(url, f"{rule}: {ticket}") == "pay":
+        if ask(url, f"{rule}: {ticket}") == "refund":
             refund(book, ticket)
         return f"{rule} {ticket}"
 
