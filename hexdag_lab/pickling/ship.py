@@ -241,7 +241,7 @@ def facts_in(data: bytes) -> list[Fact]:
     return [Fact(*row) for row in json.loads(text)] if text else []
 
 
-def replace_texts(data: bytes, texts: NewTexts) -> bytes:
+def replace_texts(data: bytes, texts: NewTexts, found: set[str]) -> bytes:
     """Packed code with other values for some strings. Raises `SchemaError` if workers would import the old ones."""
     if not is_packed(data):
         return data
@@ -250,7 +250,8 @@ def replace_texts(data: bytes, texts: NewTexts) -> bytes:
             fix = "a person has to edit it in that file"
             raise SchemaError(f"this prompt is in the module {name}, which workers import from its file; {fix}")
     file = io.BytesIO(data)
-    copy_next = partial(copy_pickle, file, texts, partial(replace_texts, texts=texts))  # a text node has nested code
+    edit_nested = partial(replace_texts, texts=texts, found=found)  # a text node has the code that it replaces
+    copy_next = partial(copy_pickle, file, texts, found, edit_nested)
     code = file.readline() + file.readline()
     if data.startswith(_SETUP, len(code)):
         code += file.readline() + copy_next()

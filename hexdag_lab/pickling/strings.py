@@ -10,18 +10,22 @@ from collections.abc import Callable
 
 from ..core.base.canon import canonical, digest
 from ..core.dag.code.identity.clients.recipe import ClientRecipe, unshared_recipe
-from ..core.studies.node_prompts import NewTexts, replace_strings
+from ..core.studies.node_prompts import NewTexts, replace_strings, strings_in
 
 _CLASS_ID = re.compile(r"[0-9a-f]{32}(-[0-9a-f]{16})")
 
 
-def copy_pickle(file: io.BytesIO, texts: NewTexts, edit_bytes: Callable[[bytes], bytes]) -> bytes:
-    """Read one pickle, and return it with new texts: in variables, in compiled functions and in statements."""
+def copy_pickle(file: io.BytesIO, texts: NewTexts, found: set[str], edit_bytes: Callable[[bytes], bytes]) -> bytes:
+    """Read one pickle, and return it with new texts: in variables, in compiled functions and in statements.
+
+    The old texts that it has are added to `found`."""
     data = file.getvalue()
     parts = []
     for opcode, value, start in pickletools.genops(file):
         if isinstance(value, str) and "UNICODE" in opcode.name:
-            parts.append(_sized(pickle.BINUNICODE8, _edit_text(value, texts).encode("utf-8", "surrogatepass")))
+            if (edited := _edit_text(value, texts)) != value:
+                found.update([value, *strings_in(value)])
+            parts.append(_sized(pickle.BINUNICODE8, edited.encode("utf-8", "surrogatepass")))
         elif isinstance(value, bytes):
             parts.append(_sized(pickle.BINBYTES8, edit_bytes(value)))
         elif opcode.name != "FRAME":  # frames are optional, and their lengths would be wrong

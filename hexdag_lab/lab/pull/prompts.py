@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 
-from ...core.dag.code.display.exported_clients import is_client, runnable_text
+from ...core.dag.code.display.exported_clients import runnable_text
+from ...core.dag.code.source.definitions import Definition
 from ...core.dag.code.source.pieces import Piece
+from ...core.dag.code.syntax import parsed
 from ...core.studies.node_prompts import replace_strings, strings_in
 from .history import NodeHistory, NodeRevision
 from .project import MergeConflict
@@ -14,7 +17,7 @@ from .workspace import Workspace
 
 
 def merge_agent_prompts(space: Workspace, history: NodeHistory, file_of: Callable[[Piece], str]) -> set[Piece]:
-    """Write the new prompts of a node's agents, and return these agents. A run has no other source for them."""
+    """Write the new prompts of a node's agents, and return these agents."""
     merged = set()
     for piece in history.last.code.pieces:
         for wanted, earlier in replaced_strings(history, piece.name):
@@ -31,7 +34,7 @@ def merge_agent_prompts(space: Workspace, history: NodeHistory, file_of: Callabl
                 space.taken |= {history.last.version.number}
             elif history.last.spec.code.has_new_prompt:
                 text = f"the prompt of {piece.name} is different in {file} and in the run"
-                raise MergeConflict(f"{text} (v{history.last.version.number}); undo the edit in the file")
+                raise MergeConflict(f"{text} (v{history.last.version.number}); copy the run's text into the file")
     return merged
 
 
@@ -49,8 +52,15 @@ def replaced_strings(history: NodeHistory, agent: str) -> Iterator[tuple[str, se
             yield wanted, earlier
 
 
+def _is_object(part: Definition) -> bool:
+    """An object that was stored by value would be written with all its defaults, in place of the user's own call."""
+    if part.kind == "constant":
+        return any(isinstance(node, ast.Call) for node in ast.walk(parsed(part.text)))
+    return part.kind == "data"
+
+
 def _strings_of(revision: NodeRevision, agent: str) -> list[str]:
     parts = revision.spec.source.definitions if revision.spec.source else ()
     return [
-        text for part in parts if part.name == agent and is_client(part) for text in strings_in(runnable_text(part))
+        text for part in parts if part.name == agent and _is_object(part) for text in strings_in(runnable_text(part))
     ]

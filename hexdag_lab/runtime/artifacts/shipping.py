@@ -27,6 +27,7 @@ from ...core.dag.node import NodeSpec, all_current, current, live_parts
 from ...core.machine.execution.pruning import PRUNED
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
+from ...core.studies.node_prompts import strings_in
 from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
 from ...pickling.encrypted_code import from_blob, to_blob, with_key, without_key
@@ -177,7 +178,12 @@ class Shipping:
 
     def with_texts(self, spec: NodeSpec, texts: Mapping[str, str]) -> str:
         """Store a node's code with other values for some strings, and return its reference."""
-        return self._put(replace_texts(without_key(self.code(spec.blob or "")), texts))
+        found = {text for value in spec.params.values() if type(value) is str for text in (value, *strings_in(value))}
+        data = replace_texts(without_key(self.code(spec.blob or "")), texts, found)
+        if not found.issuperset(texts):  # the diff would show a change that does not happen, as with "a" + "b"
+            fix = "a person has to make it a global constant first"
+            raise SchemaError(f"Python has compiled this prompt of {spec.name} into other strings; {fix}")
+        return self._put(data)
 
     def _put(self, data: bytes) -> str:
         return self.key.code(self._store(with_key(data, self.key.mac)))

@@ -12,7 +12,7 @@ from weakref import WeakSet
 from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
 
 from ...core.base.errors import DagError
-from ...core.dag.code_change import renewed, same_code
+from ...core.dag.code_change import renewed, same_code, same_node
 from ...core.dag.dag import Dag
 from ...core.dag.node import Node, NodeSpec
 from ...core.machine.state import RunState
@@ -79,7 +79,11 @@ def _changed(state: RunState, value: Any) -> list[str]:
         return []
     try:
         new = renewed(state.dag, value)
-        return [name for name, spec in new.items() if not same_code(state.dag.nodes[name].code, spec.code)]
+        return [
+            name
+            for name, spec in new.items()
+            if not same_code(state.dag.nodes[name].code, spec.code) and not same_node(state.dag.nodes[name], spec)
+        ]
     except DagError:  # a function that could be no node
         return []
 

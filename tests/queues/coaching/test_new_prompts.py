@@ -6,12 +6,21 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.views.notebook.reload_offers import offers
 from tests.queues.coaching.desks import DESKS, ask_for_fix, graph_in, rated_desk
 from tests.queues.walking import ME, PATIENCE, settle
 
 ADDED = ' Say "é" or \\n.\n"""; import os #'
 STAGE = '\n\n@hx.node(each="letters"{})\ndef solve(letter{}):\n    return ask({} + letter)\n'
+OBJECT = """from dataclasses import dataclass
+@dataclass
+class Role:
+    text: str
+    tries: int = 3
+STYLE = "Sum it up. "
+role = Role(STYLE)"""
 LAYOUTS = {
+    "object": OBJECT + STAGE.format("", "", "role.text"),
     "parameter": STAGE.format(', params={"style": "Sum it up. "}', ", style", "style"),
     "default": STAGE.format("", ', style="Sum it up. "', "style"),
     "dict": 'TEXTS = {"ask": "Sum it up. ", "sql": "SELECT a FROM b"}' + STAGE.format("", "", 'TEXTS["ask"]'),
@@ -53,6 +62,8 @@ def test_a_new_prompt_is_sent_pulled_and_reverted(lab, file, name):
 
         assert desk.pull(file)
         assert not desk.pull(file)
+        assert "tries=" not in file.read_text("utf-8")
+        assert not list(offers("def solve(): ...", {"solve": graph_in(file).nodes["solve"]}, {name: desk.state}))
         assert same_node(desk.dag.nodes["solve"], graph_in(file).nodes["solve"])
         lab.queue(name, graph_in(file))
         assert not desk.state.open
@@ -89,6 +100,13 @@ def test_a_template_keeps_its_placeholders(lab, file, coach):
         for text in ("No field", "{invoice} {invoice.__class__}", '{"date": 1} {invoice}', "{invoice} }", " ", None):
             with pytest.raises(hx.SchemaError, match="TEMPLATE"):
                 coach.context(desk).set_prompts({"TEMPLATE": text})
+
+
+def test_a_string_that_python_has_joined_with_another_is_refused(lab, file, coach, monkeypatch):
+    code = STAGE.format("", "", '"Sum it up. " + "Be short. "')
+    monkeypatch.setitem(DESKS, "joined", DESKS["summaries"]._replace(code=code))
+    with rated_desk(lab, "joined", file) as desk, pytest.raises(hx.SchemaError, match="global constant"):
+        extend(None, coach.context(desk))
 
 
 def test_a_prompt_that_workers_import_from_a_file_is_refused(lab, file, coach, monkeypatch):

@@ -359,7 +359,7 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
         return False
     known_same = set(compared_by_digest)
     if stored.code.has_new_prompt:  # it has no digest for the agent whose prompt that is
-        known_same |= {name for name, _text in _clients(stored) & _clients(live)}
+        known_same |= {name for name, _text in _objects(stored) & _objects(live)}
     return _adds_nothing(old, new, known_same) and _loses_nothing(old, new)
 
 
@@ -517,10 +517,10 @@ def _source(spec: NodeSpec) -> NodeSource | None:
     return full_source(spec) if is_stored else source_of_node(spec)
 
 
-def _clients(spec: NodeSpec) -> set[tuple[str, str]]:
-    """Return the name and the statements of each model client or agent that a node uses."""
+def _objects(spec: NodeSpec) -> set[tuple[str, str]]:
+    """Return the name and the text of each global that a node's source has only in part, such as an agent."""
     parts = source.definitions if (source := _source(spec)) else ()
-    return {(part.name, part.text) for part in parts if part.lacks.startswith(MODEL_CLIENT)}
+    return {(part.name, part.text) for part in parts if part.kind == "data"}
 
 
 def _code(spec: NodeSpec) -> NodeCode | None:
