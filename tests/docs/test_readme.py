@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -17,21 +18,28 @@ GRAPH, APPROVE_CHANGE, DESK, APPROVE_CALLS = re.findall(r"(?ms)^```python[^\n]*\
 
 
 def desk_clerk(prompt):
-    if done := re.search(r"Refunded .*", prompt):
+    if "Refund no orders" in prompt:
+        return "Sorry."
+    if done := re.search(r"Refunded .*|Done\.", prompt):  # a dry run answers "Done."
         return done[0]
     order, amount = re.search(r"order (\S+), \$(\d+)", prompt).groups()
     return ToolCall("refund", {"order": order, "amount": int(amount)})
 
 
-def printed_by(cells, script, tmp_path, monkeypatch):
-    """Return what some cells print in one notebook, and the requests that its model gets."""
-    (tmp_path / "0").mkdir()
-    (tmp_path / "0/program.py").write_text(NOTEBOOK.format(cells=cells), "utf-8")
+@contextmanager
+def model(script, monkeypatch):
     with ScriptedEndpoint(script) as endpoint:
         monkeypatch.setenv("OPENAI_BASE_URL", endpoint.url)
         monkeypatch.setenv("OPENAI_API_KEY", "none")
-        (printed,) = run(tmp_path, 1, seconds=110)
-    return printed, endpoint.asked
+        yield endpoint
+
+
+def printed_by(cells, tmp_path):
+    """Return what some cells print in a new kernel of one notebook."""
+    (tmp_path / "0").mkdir(exist_ok=True)
+    (tmp_path / "0/program.py").write_text(NOTEBOOK.format(cells=cells), "utf-8")
+    (printed,) = run(tmp_path, 1, seconds=110)
+    return printed
 
 
 def test_the_first_screen_has_the_promise_one_picture_and_both_commands():
@@ -48,19 +56,33 @@ def test_an_example_has_about_fifteen_lines(example):
 
 @pytest.mark.slow
 @pytest.mark.dask
-def test_both_examples_run_twice_in_one_notebook_and_only_the_latest_run_is_approved(tmp_path, monkeypatch):
-    cells = []
-    for example, approve in ((GRAPH, APPROVE_CHANGE), (DESK, APPROVE_CALLS)):
-        cells += [example, "first = run; waiting = run.wait_for_inbox()", example, approve]
-        cells.append("print(first.status, run.status)")
-    cells.append("print(list(run.agents))")
-    printed, _ = printed_by(cells, desk_clerk, tmp_path, monkeypatch)
-    lines = printed.splitlines()
-    assert "{'total': 9910, 'outliers': [9000]}" in lines
-    assert lines.count("Bo {'order': 'B-4', 'amount': 900}") == 1
-    assert "{'Ann': 'Refunded $12 for A-17.', 'Bo': 'Refunded $900 for B-4.'}" in lines
-    assert lines.count("RUNNING SUCCEEDED") == 2
-    assert "scout" not in lines[-1]
+@pytest.mark.timeout(240)
+def test_both_examples_run_twice_and_after_a_restart_and_each_refund_is_paid_once(tmp_path, monkeypatch):
+    ledger = tmp_path / "ledger"
+    pay = f"    with open({str(ledger)!r}, 'a') as ledger:\n        print(order, amount, file=ledger)\n"
+    desk = DESK.replace('    return f"Refunded', f'{pay}    return f"Refunded')
+    twice = [GRAPH, "waiting = run.wait_for_inbox()", GRAPH, APPROVE_CHANGE]
+    twice += [desk, "waiting = desk.wait_for_inbox()", desk, APPROVE_CALLS, desk, APPROVE_CALLS]
+    state = "print(len(desk.versions), len(desk.inbox()), 'scout' in desk.agents)"
+    dry_run = re.search(r"`(lab.start\(.*dry_run=True\))`", README)[1]
+    edited = [
+        f"draft = {dry_run}; draft.wait(); print(len(draft.planned_actions), 'planned')",
+        desk.replace("Refund orders", "Refund no orders"),
+        APPROVE_CALLS,
+        "print(list(desk.inbox()[0].test().changed_actions()['change']))",
+    ]
+    with model(desk_clerk, monkeypatch) as endpoint:
+        first = printed_by([*twice, state], tmp_path).splitlines()
+        assert len(endpoint.asked) == 4
+        restarted = printed_by([desk, APPROVE_CALLS, state, *edited], tmp_path).splitlines()
+    assert "{'total': 9910, 'outliers': [9000]}" in first
+    assert (first + restarted).count("T2 {'order': 'B-4', 'amount': 900}") == 1
+    for lines in (first, restarted):
+        assert lines.count("{'T1': 'Refunded $12 for A-17.', 'T2': 'Refunded $900 for B-4.'}") == 2
+        assert "1 0 False" in lines
+    assert "2 planned" in restarted
+    assert "['dropped', 'dropped']" in restarted
+    assert sorted(ledger.read_text("utf-8").splitlines()) == ["A-17 12", "B-4 900"]
 
 
 @pytest.mark.slow
@@ -73,9 +95,10 @@ def test_in_the_run_of_the_picture_the_voters_disagree_and_the_approved_step_rea
         'print(run.wait()["report"], len(run.calls.table()))',
         "lab.close()",
     ]
-    printed, asked = printed_by(cells, readme_picture.answer, tmp_path, monkeypatch)
+    with model(readme_picture.answer, monkeypatch) as endpoint:
+        printed = printed_by(cells, tmp_path)
     assert "['critic approve', 'treasurer reject']" in printed
-    assert f"Heat pumps work.\nThe second figure is doubtful. {len(asked)}" in printed
+    assert f"Heat pumps work.\nThe second figure is doubtful. {len(endpoint.asked)}" in printed
 
 
 def test_every_picture_is_on_a_page():

@@ -235,8 +235,8 @@ def test_the_navigation_leads_wherever_the_map_does(part: Any) -> None:
     tree = part("conf").navigation((DOCS / "index.md").read_text("utf-8"))
     captions = [line.removeprefix(":caption: ") for line in tree.splitlines() if line.startswith(":caption:")]
     assert captions == [
-        "Start", "Graphs and runs", "Agents", "Decisions", "Notebooks and scripts", "Operation", "Reference",
-        "Development", "Tutorials",
+        "Start", "The main way", "Graphs and runs", "Agents", "Decisions", "Notebooks and scripts", "Operation",
+        "Reference", "Development", "Tutorials",
     ]  # fmt: skip
     entries = [line for line in tree.splitlines() if line.endswith((".md", ".ipynb"))]
     assert len(set(entries)) == len(entries)
