@@ -19,6 +19,7 @@ from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.runtime.publish import tested_cases
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.run_view import case_view
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS
 from tests.model_calls.billing import MODELS, PRICE, Model, ask
@@ -83,7 +84,7 @@ def run_test(desk, proposal, **options):
 
 
 def run_of(desk, proposal, key, side="proposed"):
-    return tested_cases.tested_case(desk.cases[key].view, proposal.id, key, side)
+    return tested_cases.tested_case(desk.view, proposal.id, key, side)
 
 
 def hold(model, word):
@@ -116,7 +117,7 @@ def test_both_sides_are_asked_afresh_from_where_they_part_and_nothing_is_left_be
     current, proposed = run_of(desk, proposal, "a", "current"), run_of(desk, proposal, "a")
     assert (current.results, proposed.results) == ({"solve": "paid 10"}, {"solve": "nothing"})
     assert tested_cases.parting_step(current, proposed) == ("solve", 2)
-    assert "strict a" in str(ConversationReader("solve").read(proposed.view, "a"))
+    assert "strict a" in str(ConversationReader("solve").read(case_view(proposed), "a"))
 
     assert run_test(desk, propose(desk, solver("very strict"))).fixed == ["a"]
     assert set(model.prompts[20:]) == {"very strict a", "very strict b"}

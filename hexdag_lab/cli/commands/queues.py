@@ -16,7 +16,7 @@ from ...core.machine.queues.table import queue_of
 from ...core.runs.ratings import FAILED, PASSED
 from ...lab import Lab, Queue
 from ...runtime.publish.cases import REVIEW_FILTERS, STATES, Case
-from ...runtime.publish.run_view import step_reader
+from ...runtime.publish.run_view import case_view, step_reader
 from ..case_files import check_spelling, read_cases
 from ..parser import Commands, screen, watched
 from .items import MAX_LINES, print_field
@@ -167,7 +167,7 @@ def _print_case(queue: Queue, case: Case) -> None:
     print_field("value", case.value_text)
     for stage, text in case.result_texts.items():
         print_field(stage, text)
-    for action in step_reader(case.view).actions(case.row.steps):
+    for action in step_reader(case_view(case)).actions(case.row.steps):
         print_field(f"action of {action.node}", str(action))
     for name, text in case.review_cells().items():
         if text:

@@ -17,7 +17,7 @@ from ...core.machine.queues.ratings import may_rate
 from ...core.machine.queues.table import graph_of
 from ...core.runs.ratings import Rating
 from ...pickling.comparison import marked_tools
-from ...runtime.publish.cases import Case
+from ...runtime.publish.cases import Case, CaseList
 from ...runtime.publish.run_view import RunView
 from ...worker.queues.finished import tools_in
 from ...worker.steps.arguments import Undescribable, describe
@@ -68,7 +68,7 @@ def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
     specs = list(_stages_of(case))
     stages = {spec.name for spec in specs}
     tools = tools_in(connection.shipping.code(spec.blob) for spec in specs if spec.blob)
-    tools = tools.union(*(case.view.state.steps.of_node(stage).marked for stage in stages))
+    tools = tools.union(*(case.run_state.steps.of_node(stage).marked for stage in stages))
     if name in tools:
         try:
             _check_calls(connection, case, name, wanted)
@@ -79,14 +79,16 @@ def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
             return "tool"
     if name not in stages:
         known = f"Its tools with @hx.tool are: {_listed(tools)}. Its stages are: {_listed(stages)}"
-        raise SchemaError(f"expect names {name!r}, which is no tool and no stage of queue {case.view.id}. {known}")
+        raise SchemaError(
+            f"expect names {name!r}, which is no tool and no stage of queue {case.run_state.run}. {known}"
+        )
     _check_fields(f"the result of {name}", wanted, _results_of(case, name))
     return "stage"
 
 
 def _stages_of(case: Case) -> Iterator[NodeSpec]:
     """Those of its version and of the newest, and the nodes of open proposals, which may bring the missing tool."""
-    state = case.view.state
+    state = case.run_state
     for number in {case.version or state.version, state.version}:
         yield from (state.versions[number - 1].dag.nodes[stage] for stage in graph_of(state, number).stages)
     for proposal in state.open_proposals():
@@ -99,7 +101,7 @@ def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> 
     calls = wanted if isinstance(wanted, list) else [wanted]
     if not all(isinstance(call, dict) for call in calls):
         raise SchemaError(f"expect gives the tool {tool} {brief(wanted)}; give it None or arguments, {EXAMPLE}")
-    steps = (step for step in case.view.state.steps.entries.values() if step.intent.name == tool)
+    steps = (step for step in case.run_state.steps.entries.values() if step.intent.name == tool)
     known = {name for step in steps for name in json.loads(step.arguments or "{}")}
     unknown = {name for call in calls for name in call} - known
     parameters = _parameters_of(connection, case, tool) if unknown else []
@@ -111,7 +113,7 @@ def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> 
 
 def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspect.Parameter]:
     """Only approved code is loaded."""
-    state = case.view.state
+    state = case.run_state
     for stage in graph_of(state).stages:
         with suppress(Exception):  # it lacks that tool, or this process lacks one of its libraries
             function = marked_tools(connection.shipping.node_code(state.dag.nodes[stage]).fn)[tool]
@@ -122,7 +124,7 @@ def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspec
 def _results_of(case: Case, stage: str) -> list[Any]:
     """The newest cases count too, because the fault of this one may be that it lacks a field."""
     results = []
-    for example in (case, *case._view.cases.page(only="done").cases):
+    for example in (case, *CaseList(case._run, case._reader).page(only="done").cases):
         with suppress(Exception):  # it has none, or this process lacks its class
             results.append(describe(example._read(example.row.results[stage].value), is_strict=False))
     return results

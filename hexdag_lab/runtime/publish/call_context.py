@@ -8,7 +8,7 @@ from ...core.proposals.proposal import Proposal
 from ...model_calls.formats.format import ChatMessage
 from .case_passes import was_stage
 from .cases import Case
-from .run_view import RunView, calls_for_reader, why_node_is_private
+from .run_view import RunView, calls_for_reader, case_reader, case_view, why_node_is_private
 from .step_list import RecordedStep
 
 
@@ -22,25 +22,27 @@ def conversation_before(view: RunView, proposal: Proposal) -> list[ChatMessage]:
     """Return the messages of a call's node or item up to that call, each once."""
     assert proposal.call is not None
     if was_stage(view.state, proposal.call.node) and proposal.call.item in view.cases:
-        view = view.cases[proposal.call.item].view  # a reviewer may vote after the case was archived
+        view = case_view(view.cases[proposal.call.item])  # a reviewer may vote after the case was archived
     return _messages_of(view, _model_calls_before(view.state, proposal))
 
 
 def is_private_stage(case: Case, stage: str) -> bool:
     """Return whether `preview=False` hides a stage of a case from models, there or above it."""
-    dag = case.view.versions[(case.version or 0) - 1].dag
+    dag = case.run_state.versions[(case.version or 0) - 1].dag
     return stage in dag and any(map(case._is_private, (stage, *dag.above(stage))))
 
 
 def conversation_in(case: Case, stage: str) -> list[ChatMessage]:
     """Return the messages of a case in one stage, each once."""
-    entries = case.view.state.ledger.entries.values()
-    return _messages_of(case.view, [one for one in entries if (one.source.node, one.source.item) == (stage, case.key)])
+    entries = case.run_state.ledger.entries.values()
+    return _messages_of(
+        case_view(case), [one for one in entries if (one.source.node, one.source.item) == (stage, case.key)]
+    )
 
 
 def actions_in(case: Case, stage: str) -> list[RecordedStep]:
     """Return the actions of a case with their arguments, for an agent that has their stage in its `reads=`."""
-    whole = Case(RunView(case.view.state, case.view._read), case.row)
+    whole = Case(case.run_state, case.row, case_reader(RunView(case.run_state, case._reader.read)))
     return [action for action in whole.actions if action.node == stage and not action.why_no_text]
 
 

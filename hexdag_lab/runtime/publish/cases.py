@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property, partial
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, NamedTuple, get_args
+from typing import Any, NamedTuple, get_args
 
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.field_types import brief
@@ -16,6 +16,7 @@ from ...core.dag.node import NodeSpec
 from ...core.machine.explain.stage_progress import case_counts, describe_counts
 from ...core.machine.queues.archive import with_only
 from ...core.machine.queues.table import graph_of, queue_of
+from ...core.machine.state import RunState
 from ...core.runs.cases import CaseRecord as CaseRow
 from ...core.runs.cases import CaseState
 from ...core.runs.ratings import FAILED, CaseCheck, Rating
@@ -26,14 +27,20 @@ from .item_frames import field_columns, frame_of
 from .offered_rating import offer_rating
 from .past_cases import whole_case, whole_row
 from .step_list import RecordedStep
-
-if TYPE_CHECKING:
-    from .run_view import RunView
+from .step_reader import StepReader
 
 STATES: tuple[CaseState, ...] = get_args(CaseState)
 REVIEW_FILTERS = ("good", "bad", "rated", "unrated", "fails_test")
 MAX_SHOWN = 200_000  #: bytes of a value that screens read
 _WORD = re.compile(rb"[a-z0-9]+")
+
+
+class CaseReader(NamedTuple):
+    """Reads the stored values and the steps of cases, as one viewer may see them."""
+
+    read: Callable[[str, int, Kept], Any]
+    viewer: str | None
+    steps: Callable[[RunState], StepReader]
 
 
 class Case:
@@ -49,10 +56,11 @@ class Case:
         added_at: When it arrived, in unix seconds.
     """
 
-    def __init__(self, view: RunView, row: CaseRow) -> None:
-        self._view = view
+    def __init__(self, state: RunState, row: CaseRow, reader: CaseReader) -> None:
+        self._run = state
+        self._reader = reader
         self._row = row
-        self._read_stored = partial(view._read, f"case {row.key}", 0)
+        self._read_stored = partial(reader.read, f"case {row.key}", 0)
         self.key = row.key
         self.state = row.state
         self.version = row.version or None
@@ -62,14 +70,13 @@ class Case:
         self.added_at = row.added_at
 
     @cached_property
-    def view(self) -> RunView:
+    def run_state(self) -> RunState:
         """The run with this case's whole row, steps and calls.
 
         :meta private:"""
         if self._row.page is None:
-            return self._view
-        state = self._view.state
-        return self._view.in_state(with_only(state, whole_case(state, self.key, self._read_stored)))
+            return self._run
+        return with_only(self._run, whole_case(self._run, self.key, self._read_stored))
 
     @cached_property
     def row(self) -> CaseRow:
@@ -79,7 +86,7 @@ class Case:
     @property
     def stages(self) -> tuple[str, ...]:
         """The stages of its version, in order."""
-        return graph_of(self._view.state, self.version or 0).stages
+        return graph_of(self._run, self.version or 0).stages
 
     @property
     def finished(self) -> tuple[str, ...]:
@@ -111,22 +118,22 @@ class Case:
     @property
     def actions(self) -> list[RecordedStep]:
         """Its actions that have really run, in all passes."""
-        return self.view._steps.actions(self.row.steps)
+        return self._reader.steps(self.run_state).actions(self.row.steps)
 
     @property
     def rating(self) -> Rating | None:
         """What a person has said about it with `Queue.rate`."""
-        return queue_of(self._view.state).ratings.get(self.key)
+        return queue_of(self._run).ratings.get(self.key)
 
     @property
     def offered_rating(self) -> Rating | None:
         """If it is not rated, the bad rating that follows from its corrected and rejected calls."""
         if self.rating is not None:
             return None
-        view = self.view
-        entries = (view.state.steps.entries[id_] for id_ in self.row.steps)
+        state = self.run_state
+        entries = (state.steps.entries[id_] for id_ in self.row.steps)
         actions = (entry for entry in entries if entry.intent.kind == "action" and not entry.is_replay)
-        return offer_rating(view.state, list(map(view._steps._tool, actions)))
+        return offer_rating(state, list(map(self._reader.steps(state)._tool, actions)))
 
     @property
     def tests(self) -> dict[str, bool | None]:
@@ -136,7 +143,7 @@ class Case:
     @property
     def checks(self) -> dict[str, CaseCheck]:
         """Its `tests` in full: each has `passed`, `is_judge`, and `why` it is not checked."""
-        columns = queue_of(self._view.state).tests
+        columns = queue_of(self._run).tests
         return {column.test.name: check for column in columns if (check := column.check_of(self._row.number))}
 
     def review_cells(self) -> dict[str, str]:
@@ -148,7 +155,7 @@ class Case:
             cells = {"rating": rating.value, "rated_by": rating.by}
             if not any(map(self._is_private, self.stages)):  # they may quote it
                 cells |= {"note": shown_text(rating.note), "expect": shown_text(rating.expect or "")}
-        labels = CaseList(self._view).test_labels
+        labels = CaseList(self._run, self._reader).test_labels
         for name, check in self.checks.items():
             cells[f"test {labels[name]}"] = f"{check}: {check.why}" if check.why else str(check)
         return cells
@@ -158,7 +165,7 @@ class Case:
         """Its value for a screen: without secrets, and without reading a pickle.
 
         :meta private:"""
-        source = queue_of(self._view.state).terms.source
+        source = queue_of(self._run).terms.source
         # An input has no `preview` option, so that of the first stage stands for it.
         return "" if self._is_private(source) or self._is_private(self.stages[0]) else self._text(self.row.value)
 
@@ -179,7 +186,7 @@ class Case:
     def _is_private(self, node: str) -> bool:
         if node in self.row.results and self.row.results[node].is_private:
             return True
-        dag = self._view.versions[(self.version or 0) - 1].dag
+        dag = self._run.versions[(self.version or 0) - 1].dag
         return node in dag and _has_preview_option(dag.nodes[node])
 
     def _text(self, kept: Kept | None) -> str:
@@ -233,9 +240,10 @@ class CasePage(NamedTuple):
 class CaseList(Mapping[str, Case]):
     """The cases of a queue by key, in the order of their arrival. It is a snapshot, and 17 finds "17"."""
 
-    def __init__(self, view: RunView) -> None:
-        self._view = view
-        self._queue = queue_of(view.state)
+    def __init__(self, state: RunState, reader: CaseReader) -> None:
+        self._run = state
+        self._reader = reader
+        self._queue = queue_of(state)
 
     def __len__(self) -> int:
         return self._queue.total
@@ -250,7 +258,7 @@ class CaseList(Mapping[str, Case]):
             row = None
         if row is None:
             raise KeyError(key)
-        return Case(self._view, row)
+        return Case(self._run, row, self._reader)
 
     def find(self, key: object) -> Case:
         """Return the case that a user has named. Raises `SchemaError`.
@@ -260,12 +268,12 @@ class CaseList(Mapping[str, Case]):
             return self[key]
         except KeyError:
             known = f"its newest is {self._queue.key_at(len(self) - 1)!r}" if self else "it has none yet"
-            raise SchemaError(f"queue {self._view.id} has no case {brief(key)}; {known}") from None
+            raise SchemaError(f"queue {self._run.run} has no case {brief(key)}; {known}") from None
 
     @property
     def counts(self) -> dict[str, int]:
         """The number of cases in each state that has any."""
-        return case_counts(self._view.state)
+        return case_counts(self._run)
 
     @property
     def test_labels(self) -> dict[str, str]:
@@ -347,7 +355,7 @@ class CaseList(Mapping[str, Case]):
         if self._queue.ratings:
             for name, field in {"rating": "value", "note": "note", "expect": "expect", "rated_by": "by"}.items():
                 columns[name] = [getattr(case.rating, field, None) for case in cases]
-        stages = chain(graph_of(self._view.state).stages, *(case.stages for case in cases))
+        stages = chain(graph_of(self._run).stages, *(case.stages for case in cases))
         for stage in dict.fromkeys(stages):
             name = f"{stage} (stage)" if stage in columns else stage
             columns[name] = [case.results.get(stage) for case in cases]
@@ -357,8 +365,8 @@ class CaseList(Mapping[str, Case]):
         return frame_of(list(self), columns).rename_axis("key")
 
     def __str__(self) -> str:
-        states = describe_counts(self._view.state)
+        states = describe_counts(self._run)
         return f"{counted(len(self), 'case')}: {states}" if self else "no cases"
 
     def __repr__(self) -> str:
-        return f"<CaseList of {self._view.id}, {self}>"
+        return f"<CaseList of {self._run.run}, {self}>"

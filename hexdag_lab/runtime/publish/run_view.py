@@ -53,7 +53,7 @@ from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
 from .call_list import CallList
 from .case_passes import was_stage
-from .cases import CaseList
+from .cases import Case, CaseList, CaseReader
 from .item_list import ItemList, ItemReader
 from .item_values import MapValues
 from .past_cases import all_calls
@@ -560,7 +560,7 @@ class RunView:
         """The cases of a queue, by key."""
         if self.state.queue is None:
             raise AttributeError(f"run {self.id} is no queue, so it has no cases; items(node) lists those of a map")
-        return CaseList(self)
+        return CaseList(self.state, case_reader(self))
 
     @property
     def actions(self) -> list[RecordedStep]:
@@ -779,6 +779,15 @@ def step_reader(view: RunView, *, previews: bool = True) -> StepReader:
     return StepReader(view.state, partial(view._read, "a step", 0), view._why_no_text, previews=previews)
 
 
+def case_reader(view: RunView) -> CaseReader:
+    return CaseReader(view._read, view._viewer, lambda state: view.in_state(state)._steps)
+
+
+def case_view(case: Case) -> RunView:
+    """Return the run with all steps and calls of a case, which may be archived."""
+    return RunView(case.run_state, case._reader.read, case._reader.viewer)
+
+
 def _reader_for(view: RunView, *, previews: bool) -> StepReader:
     return step_reader(view) if previews else view._steps
 
@@ -788,13 +797,18 @@ def steps_in(view: RunView, name: str, item: Any, *, previews: bool) -> list[Rec
     if not was_stage(view.state, name):
         return _reader_for(view, previews=previews).steps(name, item)
     cases = view.cases.values() if item is None else [view.cases.find(item)]
-    return [step for case in cases for step in _reader_for(case.view, previews=previews).steps(name, case.key)]
+    live = _reader_for(view, previews=previews)
+    steps = []
+    for case in cases:
+        reader = live if case.run_state is view.state else _reader_for(case_view(case), previews=previews)
+        steps += reader.steps(name, case.key)
+    return steps
 
 
 def actions_in(view: RunView, *, previews: bool) -> list[RecordedStep]:
     """Return the actions that have really run, in their order, with those of archived cases."""
     queue = view.state.queue
-    archived = () if queue is None else (view.cases[key].view for key in queue.archived)
+    archived = () if queue is None else (case_view(view.cases[key]) for key in queue.archived)
     found = []
     for part in chain(archived, [view]):
         entries = part.state.steps.entries

@@ -9,7 +9,7 @@ from ...core.machine.queues.table import waiting_steps
 from ...core.runs.value import DATA_CODECS, Kept
 from .cases import MAX_SHOWN, Case
 from .item_cells import ABSENT, shown_text
-from .run_view import step_reader
+from .run_view import case_view, step_reader
 from .step_list import RecordedStep
 
 
@@ -26,8 +26,8 @@ def shown_results(case: Case, max_bytes: float = MAX_SHOWN) -> dict[str, Any]:
 
 def shown_actions(case: Case) -> list[RecordedStep]:
     """Return its calls that wait for a decision, and then the actions that have run."""
-    reader = step_reader(case.view)
-    waiting = [entry for entry in waiting_steps(case.view.state, case.row) if entry.intent.kind != "question"]
+    reader = step_reader(case_view(case))
+    waiting = [entry for entry in waiting_steps(case.run_state, case.row) if entry.intent.kind != "question"]
     return [*map(reader._tool, waiting), *reader.actions(case.row.steps)]
 
 
@@ -43,9 +43,9 @@ def shows_text(case: Case, search: str) -> bool:
 
 def _has_tool(case: Case, search: str) -> bool:
     """The steps of an archived case are slow to read, so only for a text that is in the name of some tool."""
-    steps = case._view.state.steps
+    steps = case._run.steps
     tools = {name for stage in case.stages for name in steps.of_node(stage).marked if search in name.casefold()}
-    return bool(tools) and any(case.view.state.steps.entries[id_].intent.name in tools for id_ in case.row.steps)
+    return bool(tools) and any(case.run_state.steps.entries[id_].intent.name in tools for id_ in case.row.steps)
 
 
 def _load(case: Case, kept: Kept | None, text: str, max_bytes: float) -> Any:

@@ -20,11 +20,11 @@ from ...worker.maps.identity import ContentIds
 from .cases import Case
 from .latest_passes import entries_in
 from .past_cases import read_case
-from .run_view import RunView
+from .run_view import RunView, case_reader
 
 
 def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:  # noqa: PT028
-    """Return one run of a case; None if it has not ended. Its `view` has its steps and its conversations.
+    """Return one run of a case; None if it has not ended. Its `case_view` has its steps and its conversations.
 
     Raises:
         StoreUnavailable: If its record cannot be read.
@@ -42,7 +42,7 @@ def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int
         steps=tuple(replace(step, version=state.version) for step in case.steps),
         calls=tuple(call._replace(version=state.version) for call in case.calls),
     )
-    return Case(view.in_state(with_only(state, case)), case.row)
+    return Case(with_only(state, case), case.row, case_reader(view))
 
 
 def _state_of_side(state: RunState, test: PastCaseTest, side: CaseSide) -> RunState:
@@ -66,7 +66,7 @@ def parting_step(current: Case, proposed: Case) -> tuple[str, int] | None:
 
 def _marks_of(case: Case, stage: str) -> list[object]:
     """Two replays of one answer have the same text. Fresh answers always differ, if only in the ids of their calls."""
-    state = case.view.state
+    state = case.run_state
     marks: list[object] = []
     for entry in entries_in(state, state.steps.scope(stage, ContentIds().of(case.key))):
         if isinstance(entry, CallEntry):

@@ -71,7 +71,7 @@ def kept_note(case: Case, value: str | None) -> str:
 
 def _parts(case: Case, rating: Rating) -> Iterator[RatedPart]:
     expect = rating.expect
-    steps = case.view.state.steps.entries
+    steps = case.run_state.steps.entries
     calls = [call for call in calls_in(steps[id_] for id_ in case.row.steps) if call.is_action]
     by_tool = {name: wanted for name, wanted in expect.items() if name not in rating.stages}
     for tool in dict.fromkeys([*(call.name for call in calls), *by_tool]):

@@ -16,6 +16,7 @@ from ...core.runs.ratings import CaseCheck
 from ...runtime.publish.cases import MAX_SHOWN as MAX_LOADED
 from ...runtime.publish.cases import Case, CaseList
 from ...runtime.publish.item_cells import ABSENT, leaves
+from ...runtime.publish.run_view import case_view
 from ...runtime.publish.shown_cases import shown_actions, shown_results, shown_value
 from ...runtime.publish.step_list import RecordedStep
 from .case_rating import rating_data
@@ -72,7 +73,7 @@ def _check_text(check: CaseCheck) -> str:
 
 
 def _check_lines(case: Case) -> list[CaseCheckLine]:
-    labels = case.view.cases.test_labels
+    labels = case_view(case).cases.test_labels
     return [
         {"text": f"{safe_line(labels[name])} {_check_text(check)}", "passed": check.passed}
         for name, check in case.checks.items()
@@ -227,7 +228,7 @@ def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[
 
 
 def opened_case(case: Case) -> OpenedItem:
-    state, row = case.view.state, case.row
+    state, row = case.run_state, case.row
     with_steps = {state.steps.entries[id_].node for id_ in row.steps}
     with_steps |= {state.ledger.entries[id_].source.node for id_ in row.calls if id_ in state.ledger.entries}
     flag = f"This key came again with another value, which was not handled. {FLAG_ADVICE}"

@@ -17,7 +17,7 @@ from ...runtime.publish.conversations.conversation import RecordedConversation
 from ...runtime.publish.conversations.reader import ConversationReader
 from ...runtime.publish.item_cells import ABSENT
 from ...runtime.publish.item_changes import is_same
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, case_view
 from ...runtime.publish.shown_cases import shown_results, shown_value
 from ...runtime.publish.tested_cases import tested_case
 from ..model.changed_actions import changed_action
@@ -123,4 +123,4 @@ def _part(page: ConversationPage, stage: str, old: Case | None, new: Case | None
 def _conversation(case: Case | None, stage: str) -> RecordedConversation:
     if case is None or stage not in (*case.finished, case.stage):
         return RecordedConversation(title=stage, turns=[], notes=("This side has no record of this stage.",))
-    return replace(ConversationReader(stage).read(case.view, case.key), result="")  # results have their own table
+    return replace(ConversationReader(stage).read(case_view(case), case.key), result="")  # results have their own table

@@ -265,7 +265,7 @@ class _QueueHandler(_JsonHandler):
         if (rating := case.rating) is None:
             return {**data, "rating": None}
         # A note may quote the case, which a program may not be allowed to read.
-        cells = case.review_cells() if is_person(case._view.state, self.agent) else {}
+        cells = case.review_cells() if is_person(case._run, self.agent) else {}
         said = {"note": cells.get("note", ""), "expect": json.loads(cells.get("expect") or "{}")}
         return {**data, "rating": {"value": rating.value, "by": rating.by, **said}}
 

@@ -42,7 +42,7 @@ def apply_fix(desk):
 def sent_for_new_case(desk, key):
     desk.add({key: next(iter(desk.cases.values())).value})
     settle(desk)
-    return desk.cases[key].view.calls.where(lambda entry: entry.source.item == key)[0].messages[0]["content"]
+    return desk.calls.where(lambda entry: entry.source.item == key)[0].messages[0]["content"]
 
 
 @pytest.fixture(autouse=True)

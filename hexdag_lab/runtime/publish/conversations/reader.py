@@ -17,7 +17,7 @@ from ..call_list import ModelCall
 from ..case_passes import was_stage
 from ..item_list import ItemReader, ReadBatch
 from ..replay_notes import end_in_scope
-from ..run_view import RunView, preview_in, why_no_text
+from ..run_view import RunView, case_view, preview_in, why_no_text
 from ..step_list import RecordedStep
 from ..step_reader import StepReader
 from ..trial_reader import TrialReader
@@ -70,7 +70,7 @@ class ConversationReader:
             if item is None:
                 raise SchemaError(f"each case has its own conversation in {self._node}; give its key as the item")
             case = view.cases.find(item)
-            view = case.view
+            view = case_view(case)
         node, items = self._node, self.items(view)
         steps = StepReader(self.state, _batches_of(view), partial(why_no_text, view), previews=True, known=self._known)
         passes = steps.passes(node)
