@@ -116,7 +116,6 @@ def test_both_sides_are_asked_afresh_from_where_they_part_and_nothing_is_left_be
 
     current, proposed = run_of(desk, proposal, "a", "current"), run_of(desk, proposal, "a")
     assert (current.results, proposed.results) == ({"solve": "paid 10"}, {"solve": "nothing"})
-    assert tested_cases.parting_step(current, proposed) == ("solve", 2)
     assert "strict a" in str(ConversationReader("solve").read(case_view(proposed), "a"))
 
     assert run_test(desk, propose(desk, solver("very strict"))).fixed == ["a"]

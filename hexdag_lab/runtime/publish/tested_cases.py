@@ -4,21 +4,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from itertools import zip_longest
 
 from ...core.dag.conflict import Conflict
 from ...core.machine.case_tests.results import test_of
 from ...core.machine.case_tests.state import PastCaseTest
-from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.queues.archive import with_only
 from ...core.machine.state import RunState
 from ...core.runs.case_runs import CaseSide
 from ...core.runs.cases import CaseRecord
 from ...core.runs.dry_run import DryRun
 from ...core.runs.run import NodeRecord
-from ...worker.maps.identity import ContentIds
 from .cases import Case
-from .latest_passes import entries_in
 from .past_cases import read_case
 from .run_view import RunView, case_reader
 
@@ -53,24 +49,3 @@ def _state_of_side(state: RunState, test: PastCaseTest, side: CaseSide) -> RunSt
         versions = (*versions, versions[-1]._replace(number=test.version + 1, dag=dag))
     nodes = state.nodes.update({name: NodeRecord() for name in dag.nodes if name not in state.nodes})
     return state._replace(versions=versions, dag=dag, nodes=nodes, dry_run=DryRun())
-
-
-def parting_step(current: Case, proposed: Case) -> tuple[str, int] | None:
-    """Return the stage and the index of the first step in which two runs differ; None if all steps are the same."""
-    for stage in dict.fromkeys((*proposed.stages, *current.stages)):
-        for index, (old, new) in enumerate(zip_longest(_marks_of(current, stage), _marks_of(proposed, stage))):
-            if old != new:
-                return stage, index
-    return None
-
-
-def _marks_of(case: Case, stage: str) -> list[object]:
-    """Two replays of one answer have the same text. Fresh answers always differ, if only in the ids of their calls."""
-    state = case.run_state
-    marks: list[object] = []
-    for entry in entries_in(state, state.steps.scope(stage, ContentIds().of(case.key))):
-        if isinstance(entry, CallEntry):
-            marks.append(entry.receipt.text or entry.receipt.id)
-        else:
-            marks.append((entry.intent.digest, entry.intent.ask, entry.outcome and entry.outcome.value))
-    return marks
