@@ -442,7 +442,7 @@ class Lab:
             tests: Functions that say whether a case is right. Their parameters name stages, the source or `actions`.
                 They run on all done cases, also on earlier ones, and in the tests of proposals.
             allow: The hosts that may get any request while a proposal is tested, as in a dry run.
-            budget: As in `start`. An existing queue keeps its own, and warns if this differs.
+            budget: As in `start`. An edit lowers `cost` or `item` at once; to raise them, use `raise_budget`.
             policy: Whose votes decide a change. An existing queue keeps its own too.
             tool_policy: Whose votes decide the calls of tools that need approval.
 
@@ -456,7 +456,9 @@ class Lab:
         connection, state = self._connection, self._state_of_queue(name, dag)
         graph = state.dag if dag is None else with_current_code(dag)
         old = None if state.queue is None else state.queue.terms
-        terms = checked_terms(graph, old, source=source, every=every, concurrency=concurrency, allow=allow)
+        terms = checked_terms(
+            graph, old, source=source, every=every, concurrency=concurrency, allow=allow, budget=budget
+        )
         given = {composed(key): value for key, value in (inputs or {}).items()}
         shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)
         cases = keyed_cases(given.pop(terms.source, {}))

@@ -22,7 +22,7 @@ from ..core.machine.state import RunState
 from ..core.runs.ratings import Rating
 from ..core.runs.run import RunStatus
 from ..runtime.publish.cases import CaseList
-from ..worker.cases.keys import keyed_cases
+from ..worker.cases.keys import key_fields, keyed_cases
 from .kernel import in_cell
 from .lazy_results import LazyResults
 from .proposal import ProposalHandle
@@ -65,7 +65,8 @@ class Queue(Run):
     ) -> list[str]:
         """Add cases. A known key never starts again, so it is safe to add the same ones twice.
 
-        If a known key has another value, a case that has not begun takes it. Any other is flagged, with a warning.
+        If a known key has another value, a case takes it if it has not begun, or has failed before any action. Any
+        other is flagged, with a warning. A record that the queue has under another `key` is left out, with a warning.
 
         Args:
             cases: A dict by key; or with `key`, records or a table.
@@ -85,7 +86,7 @@ class Queue(Run):
         if not isinstance(done, bool):
             raise TypeError(f"done must be True or False, not {done!r}")
         who = name_of(by or self._connection.owner)
-        new = add_cases(self._connection, self.id, keyed_cases(cases, key), done=done, by=who)
+        new = add_cases(self._connection, self.id, keyed_cases(cases, key), key_fields(key), done=done, by=who)
         status = self.cell_status
         if new and not done and in_cell() and status and status.proposal in self.state.open:
             print(f"New cases run v{self.state.version} until {status.proposal} is approved.")

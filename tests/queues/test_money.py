@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.commands.queues import print_summary
 from hexdag_lab.core.machine.invariants import violations
+from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policy import Verdict
 from tests.agents.conftest import NEEDS_MODELS
 from tests.model_calls.billing import MODELS, PRICE, Model, ask
 from tests.model_calls.test_daily_and_item_budgets import next_day  # noqa: F401
@@ -90,3 +93,50 @@ def test_a_case_costs_what_the_budget_counts(lab, model, calls, first, retried):
     desk.retry()
     desk.wait_for_inbox(PATIENCE)
     assert desk.cases["a"].cost == float(desk.used.cost) == retried
+
+
+@hx.node(each="tickets")
+def chat(ticket, url):
+    return [ask(url, f"{ticket} {turn}") for turn in range(3)]
+
+
+def chats(lab, model, cost):
+    budget = hx.Budget(cost=cost, per="day")
+    return lab.queue("desk", hx.Dag.of(chat), inputs={"url": model.url}, budget=budget, concurrency=12)
+
+
+def test_scarce_money_finishes_cases_and_the_request_for_more_stays_open(lab, model, capsys):
+    desk = chats(lab, model, 25 * PRICE)  # a call reserves ten times its price
+    for keys in ("a", "bcdefghijklm"):
+        desk.add({key: key for key in keys})
+        desk.wait_for_inbox(PATIENCE)
+    assert desk.cases.counts["done"] == 5
+    assert sum(case.version is not None for case in desk.cases.values()) == 6
+    (request,) = desk.state.open_proposals()
+    assert deadline_of(desk.state.policy, request.electorate) is None
+    assert opinion_of(desk.state.policy, {}, request.electorate, request.at + 7200).verdict is Verdict.PENDING
+    print_summary(lab, desk)
+    assert f"hexdag-lab vote {request.id} approve" in capsys.readouterr().out
+    desk.proposals[request.id].vote(ME, "approve")
+    desk.feed.wait(lambda state: state.queue.count("done") == 13, PATIENCE)
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_an_edit_lowers_the_budget_of_each_day_and_an_old_cell_undoes_no_increase(lab, model):
+    chats(lab, model, 5)
+    desk = chats(lab, model, 1)
+    assert desk.budget == desk.state.day.cost == 1
+    with pytest.warns(UserWarning, match=r'raise_budget\(cost=2, per="day"\)'):
+        chats(lab, model, 3)
+    for expected in (3, 5):
+        desk.raise_budget(cost=2, per="day").wait(PATIENCE)
+        assert chats(lab, model, 3).budget == expected
+
+
+def test_a_budget_below_what_was_spent_pauses_the_queue(lab, model):
+    for key, cost in (("a", 1), ("b", PRICE)):
+        desk = chats(lab, model, cost)
+        desk.add({key: key})
+        desk.wait_for_inbox(PATIENCE)
+    assert (desk.status, model.bill) == ("PAUSED", 3 * PRICE)
+    assert not violations(desk.state)

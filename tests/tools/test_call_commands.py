@@ -76,6 +76,7 @@ def test_doubts_with_one_cause_have_one_card_and_one_command(restartable, comman
     restartable.lab.close()
     card = command("inbox")
     assert (card.count("charge(order="), card.count("TimeoutError")) == (3, 1)
+    assert f"hexdag-lab answer {question} '{DONE}'" in map(str.strip, card.splitlines())
     command("answer", question, DONE, "--all", "--by", ME)
     assert len(result(restartable.restart(run))) == 3
 

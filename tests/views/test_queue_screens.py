@@ -226,7 +226,7 @@ def test_the_actions_of_a_case_lead_with_an_amount_and_never_with_an_id(lab, pre
         pass
 
     @hx.tool
-    def pay(price_id, total_amount):
+    def pay(price_id, late_fee):
         pass
 
     @hx.node(each="tickets", **({} if preview else {"preview": False}))

@@ -12,7 +12,9 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dollars, first_few
+from ...core.machine.budget.budget_requests import paused
 from ...core.machine.queues.table import queue_of
+from ...core.machine.queues.troubles import FLAG_ADVICE
 from ...core.runs.ratings import FAILED, PASSED
 from ...lab import Lab, Queue
 from ...runtime.publish.cases import REVIEW_FILTERS, STATES, Case
@@ -71,7 +73,7 @@ def _add(options: argparse.Namespace) -> None:
             check_spelling(cases, set(queue.cases))
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always", UserWarning)
-            new = queue.add(cases, done=options.done, by=options.by)
+            new = queue.add(list(cases.values()), options.key, done=options.done, by=options.by)
         verb = "recorded as done" if options.done else "added"
         print(f"{counted(len(new), 'case')} {verb}, {len(cases) - len(new):,} known already")
         for warning in caught:
@@ -122,10 +124,23 @@ def print_summary(lab: Lab, queue: Queue) -> None:
         failed = column.marks.count(FAILED)
         others = queue.cases.counts.get("done", 0) - passed - failed
         print(safe_line(f"test {column.label}: {passed:,} passed, {failed:,} failed, {others:,} not checked"))
-    if queue.status != "RUNNING":
+    if queue.status == "PAUSED":
+        _print_pause(queue)
+    elif queue.status != "RUNNING":
         print(f"it is {queue.status}")
     elif not any(row.id == queue.id and row.led for row in lab.runs()):
         print("no process works on it now; `hexdag-lab up` does")
+
+
+def _print_pause(queue: Queue) -> None:
+    state = queue.state
+    if state.short is None:
+        print(f"it is PAUSED; continue it in the dashboard, or with lab.queue({queue.id!r}).resume()")
+        return
+    print(safe_line(paused(state, {"budget-refused": f"lab.queue({queue.id!r}).raise_budget(…) asks again"})))
+    for request in state.open_proposals():
+        if request.raises is not None:
+            print(f"`hexdag-lab vote {request.id} approve` grants {request.increase}")
 
 
 def _print_list(queue: Queue, options: argparse.Namespace) -> None:
@@ -163,7 +178,7 @@ def _print_case(queue: Queue, case: Case) -> None:
     version = f", on v{case.version}, for {dollars(case.cost)}" if case.version else ""
     print(safe_line(f"case {case.key}: {_state(case)}{version}"))
     if case.is_flagged:
-        print("Its key came again with another value. Put the message's id into the key.")
+        print(f"Its key came again with another value. {FLAG_ADVICE}")
     print_field("value", case.value_text)
     for stage, text in case.result_texts.items():
         print_field(stage, text)

@@ -13,6 +13,7 @@ from ..base.codec import record
 from ..base.field_types import check_nested
 from ..base.frozen import FrozenDict
 from ..base.speedups import wide
+from .budget import Budget
 from .failure import Failure
 from .shards import MAX_LOSSES
 from .value import Kept
@@ -37,21 +38,26 @@ class QueueTerms:
         concurrency: How many cases run at once, on all workers; None for the smallest that a stage sets.
         every: Seconds between two polls of a source node.
         allow: The hosts to which the tests of its proposals may write.
+        budget: As `Lab.queue` last gave it. Only an edit lowers the limits, so an old cell undoes no increase.
     """
 
     source: str
     concurrency: int | None = None
     every: float | None = None
     allow: tuple[str, ...] = ()
+    budget: Budget | None = None
 
 
 @record
 class NewCase:
-    """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can."""
+    """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can.
+
+    A record also has a `text_digest`, which stays the same on its way through a CSV file."""
 
     key: str
     value: Kept
     digest: str
+    text_digest: str = ""
 
 
 @record
@@ -91,6 +97,7 @@ class CaseRecord(NamedTuple):
         scopes: The stage and the name of each scope in which it has taken a step or called a model.
         page: For a small row, the page of the archive that has the whole case.
         large_values: For a small row, its values that are blobs, so that pruning spares them without reading the page.
+        corrected: The digest of the value that somebody has replaced after it failed. No poll brings that back.
     """
 
     key: str
@@ -118,6 +125,11 @@ class CaseRecord(NamedTuple):
     page: Kept | None = None
     large_values: tuple[Kept, ...] = ()
     declared: FrozenDict[Fraction] = FrozenDict()
+    text_digest: str = ""
+    corrected: str = ""
+
+    def is_same_record(self, offered: NewCase) -> bool:
+        return bool(self.text_digest) and self.text_digest == offered.text_digest
 
     @property
     def is_open(self) -> bool:

@@ -103,6 +103,7 @@ class Electorate:
         is_trusted: Whether that credit was enough for their yes to decide.
         changes_queue: Whether it changes a queue. It then has no deadline.
         owner_confirms: Whether the owner has to approve it, although it is their own.
+        funds_queue: Whether it raises the budget of a queue. It then has no deadline.
     """
 
     seats: tuple[Seat, ...]
@@ -124,6 +125,7 @@ class Electorate:
     is_trusted: bool = False
     changes_queue: bool = False
     owner_confirms: bool = False
+    funds_queue: bool = False
 
 
 Ballots = dict[str, Ballot]

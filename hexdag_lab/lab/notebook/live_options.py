@@ -34,6 +34,11 @@ def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any
                     f"tool_policy= decides the later calls of run {run_id}. "
                     f"Those that wait already keep their policy, so {state.owner} can decide them in lab.inbox()"
                 )
+    if "budget" in ignored and (increase := _increase_for_queue(state)) is not None:
+        ignored.remove("budget")
+        if increase:
+            call = f"lab.queue({run_id!r}).raise_budget({', '.join(increase)})"
+            remarks.append(f"budget= can only lower the limits of queue {run_id}. To raise them, call {call}")
     if ignored:
         remarks.append(_describe_ignored(state, ignored))
     return remarks
@@ -68,6 +73,24 @@ def _is_same_policy(given: Policy | None, stored: Policy) -> bool:
     return given == stored or (given is not None and repr(named(given, lambda own: "")) == text)
 
 
+def _increase_for_queue(state: RunState) -> list[str] | None:
+    """Return the arguments of `raise_budget` that lead to a queue's `budget=`; None if it has other kinds of limits."""
+    if state.queue is None or state.budget is None or (given := state.queue.terms.budget) is None:
+        return None
+    limits = state.budget if state.day is None else replace(state.budget, cost=state.day.cost)
+    arguments = []
+    for name in ("seconds", "cost", "nodes", "item"):
+        old, new = getattr(limits, name), getattr(given, name)
+        if old == new:
+            continue
+        if old is None or new is None or (new < old and name in ("seconds", "nodes")):
+            return None
+        if new > old:
+            per = ', per="day"' if name == "cost" and given.per else ""
+            arguments.append(f"{name}={float(new - old):.12g}{per}")
+    return arguments if given.per == limits.per else None
+
+
 def _with_raises(state: RunState, budget: Budget) -> Budget:
     """The cell that has started a run still has its first budget."""
     for proposal in state.proposals.values():
@@ -83,7 +106,8 @@ def _describe_ignored(state: RunState, names: list[str]) -> str:
     options = listed([f"{name}=" for name in names])
     text = f"run {state.run} exists already, so it ignores {options}. "
     if "budget" in names and state.budget is not None:
-        text += "run.raise_budget(…) adds to its limits. "
+        arguments = 'cost=…, per="day"' if state.day else "…"
+        text += f"run.raise_budget({arguments}) adds to its limits. "
     if state.queue is not None:
         return f"{text}A queue with another name can have them; add the known cases to it with done=True"
     text += f"For a new run, call lab.attach({state.run!r}).unfollow(), and give lab.live another name"

@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 from ...core.base.errors import Refused
-from ...core.base.wording import first_few
 from ...core.machine import messages as ms
 from ...core.machine.queues.table import queue_of
 from ...core.runs.value import Kept
@@ -18,35 +17,33 @@ from ...worker.results.stored import as_blob
 from ...worker.steps.dry_guards import is_loading_dry_run
 from ...worker.steps.dry_listing import dry_scope, is_dry_child
 from ..connection.connection import Connection
-from ..results import warn_user
+from .known_records import KnownRecords
 from .sending import send
 
 MAX_BATCH = 500_000  #: bytes of one command, so that running cases get their turn between two
 
 
-def add_cases(connection: Connection, name: str, cases: Mapping[str, Any], *, done: bool, by: str) -> list[str]:
+def add_cases(
+    connection: Connection, name: str, cases: Mapping[str, Any], fields: tuple[str, ...] = (), *, done: bool, by: str
+) -> list[str]:
     """Return the new keys, once they are journaled. All values are checked before the first is sent."""
     if is_loading_dry_run.is_set() or is_dry_child() or dry_scope() is not None:
         fix = 'add them in an hx.tool, or below `if __name__ == "__main__":`'
         raise Refused(f"a dry run cannot add real cases to queue {name}", rule="dry-run", fix=fix)
     offered = new_cases(cases, partial(_keep, connection.shipping))
     before = queue_of(connection.feed(name).state)
+    known = KnownRecords(name, before, connection.shipping.read)
+    if not done:
+        offered = known.drop_rekeyed(offered, cases, fields)
     parts = batches(offered, min(MAX_BATCH, connection.store.limits.value))
     new = send(connection, name, [ms.AddCases(time.time(), by, part, done) for part in parts])
     after = queue_of(connection.feed(name).state)
     if after.changed > before.changed:
         rows = ((before.case(key), after.case(key)) for key in cases)
-        _warn_of_flagged(name, [now.key for old, now in rows if old and now and now.has_changed > old.has_changed])
+        known.warn_of_flagged([now for old, now in rows if old and now and now.has_changed > old.has_changed], cases)
     return new
 
 
 def _keep(shipping: Shipping, value: Any) -> Kept:
     kept = shipping.keep(value)
     return kept if len(kept.inline or b"") <= MAX_INLINE else shipping.seal(as_blob(kept, shipping.blobs.put))
-
-
-def _warn_of_flagged(name: str, keys: list[str]) -> None:
-    if keys:
-        text = f"queue {name} has begun {first_few(keys, 5)} with another value, and a known key never starts again"
-        advice = 'To handle each new message, put its id into the key, as in key=("ticket", "message")'
-        warn_user(f"{text}. {advice}", UserWarning)

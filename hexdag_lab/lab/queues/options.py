@@ -11,8 +11,10 @@ from ...core.base.errors import Refused, UnboundParameter
 from ...core.dag.dag import Dag
 from ...core.dag.followers import followers
 from ...core.dag.node import NodeRef, name_of
+from ...core.dag.options import Amount, exact
 from ...core.machine.queues.graph_rules import find_source, graph_problem
 from ...core.machine.state import RunState
+from ...core.runs.budget import Budget
 from ...core.runs.cases import QueueTerms
 from ...core.runs.dry_run import hosts_in
 from ..inputs import missing_inputs
@@ -42,6 +44,7 @@ def checked_terms(
     every: float | None,
     concurrency: int | None,
     allow: object,
+    budget: Budget | Amount | None,
 ) -> QueueTerms:
     """Return the terms for a graph. An option that is not given stays as it was."""
     if concurrency is not None and (type(concurrency) is not int or concurrency < 1):
@@ -58,6 +61,8 @@ def checked_terms(
         fix = f"add a node {terms.source} that returns the cases as a dict, or leave out every= and call add"
         raise Refused(f"every= polls a node, but {terms.source!r} is an input", rule="queue", fix=fix)
     every = terms.every if every is None else float(every)
+    if budget is not None:
+        terms = replace(terms, budget=budget if isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")))
     hosts = terms.allow if allow is None else hosts_in(allow)
     return replace(terms, every=every, allow=hosts, concurrency=concurrency or terms.concurrency)
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.base.wording import dollars, shortened
+from ...core.machine.queues.troubles import FLAG_ADVICE
 from ...core.runs.ratings import CaseCheck
 from ...runtime.publish.cases import MAX_SHOWN as MAX_LOADED
 from ...runtime.publish.cases import Case, CaseList
@@ -24,14 +25,13 @@ from .item_data import CaseCheckLine, CaseStage, ItemColumn, ItemFailure, ItemQu
 from .item_fields import MAX_CELL, cell_text, opened_fields
 from .item_table import column_id, csv_cell, masked_cell
 from .items import MAX_SAVED
-from .queue_panel import FLAG_ADVICE
 
 MAX_COLUMNS = 20  #: for the fields of one value
 MAX_SHOWN = 3  #: of them, until the user chooses others
 MAX_ERROR = 6000  #: characters
 SIGNS = {"done": "●", "rescued": "●", "skipped": "–", "running": "◑", "asking": "◔", "failed": "✕", "cancelled": "⊘"}
 #: The arguments that the card of tool calls adds up, in static/review/tool_calls.tsx.
-_AMOUNT_NAME = re.compile(r"(^|_)(amount|total|price|cost|cents|dollars|quantity)$", re.IGNORECASE)
+_AMOUNT_NAME = re.compile(r"(^|_)(amount|total|price|cost|fee|fine|cents|dollars|usd|eur|quantity)$", re.IGNORECASE)
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 

@@ -11,7 +11,7 @@ from ...core.machine.explain.stage_progress import case_counts, describe_counts,
 from ...core.machine.explain.why import why_no_case_begins
 from ...core.machine.queues.state import QueueState
 from ...core.machine.queues.table import graph_of, queue_of
-from ...core.machine.queues.troubles import troubles
+from ...core.machine.queues.troubles import FLAG_ADVICE, troubles
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal
 from ...core.runs.budget import DAY
@@ -21,7 +21,6 @@ from .item_data import QueueHead
 
 MAX_WARNING = 500  #: characters
 MAX_COUNTED = 100  #: decisions in the header, since it takes a tally to tell whom each waits for
-FLAG_ADVICE = "If each message is a case of its own, put the message's id into the key."
 
 
 def queue_head(state: RunState) -> QueueHead:
@@ -29,7 +28,7 @@ def queue_head(state: RunState) -> QueueHead:
     warnings = troubles(state)
     if queue.count("waiting"):
         warnings.append(why_no_case_begins(state))
-    if queue.changed:
+    if queue.changed and state.at < queue.changed_at + DAY:  # the table keeps its count
         keys = counted(queue.changed, "flagged key")
         warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
     midnight = state.at // DAY * DAY  # in UTC, as for a daily budget

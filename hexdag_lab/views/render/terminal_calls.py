@@ -149,7 +149,7 @@ def doubts_card(state: RunState, question: Question, width: int, *, is_full: boo
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
     title = Text(f"Were these {len(steps):,} calls of {question.node} done?", "bold")
     card = Panel(Group(*parts), title=title, title_align="left", width=width, border_style="yellow")
-    commands = [f"hexdag-lab answer {question.id} '{option}' --all" for option in question.ask.options]
+    commands = [f"hexdag-lab answer {question.id} '{option}'" for option in question.ask.options]
     if len(requests) > 1:
-        commands.append("Without --all, the answer is for one call, and can have --result JSON.")
+        commands.append("That answers one call, and can have --result JSON. Add --all to answer all.")
     return Group(card, Text("\n".join(commands), "dim"))

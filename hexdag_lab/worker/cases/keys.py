@@ -76,11 +76,11 @@ def keyed_cases(
         key: The field, or the fields, of the key.
         place: Names the case at a position, for errors.
     """
-    fields = _key_fields(key)
+    fields = key_fields(key)
     by_key: dict[str, Any] = {}
     for position, (given, value) in enumerate(_entries(cases, fields)):
         try:
-            text = case_key(tuple(_field(value, name) for name in fields) if fields else given)
+            text = record_key(value, fields) if fields else case_key(given)
         except SchemaError as error:
             raise SchemaError(f"{place(position)}: {error}") from None
         if text in by_key:
@@ -90,7 +90,11 @@ def keyed_cases(
     return by_key
 
 
-def _key_fields(key: object) -> tuple[str, ...]:
+def record_key(record: Any, fields: Sequence[str]) -> str:
+    return case_key(tuple(_field(record, name) for name in fields))
+
+
+def key_fields(key: object) -> tuple[str, ...]:
     if key is None:
         return ()
     if isinstance(key, str):

@@ -3,21 +3,28 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import date
+from hashlib import sha256
+from math import isnan
+from numbers import Number
 from typing import Any
+from uuid import UUID
 
 from ...core.base.errors import SchemaError
 from ...core.base.wording import size
 from ...core.runs.cases import NewCase
 from ...core.runs.value import Kept
-from ..maps.identity import UNSTABLE, ContentIds
+from ..maps.identity import ID_LENGTH, UNSTABLE, ContentIds
 from ..results import stored, values
 from .keys import keyed_cases
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
 MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
 MAX_ROW = 60_000  #: bytes that every store takes
-CASE_OVERHEAD = 400  #: bytes of a case in a row, without its key and its value
+CASE_OVERHEAD = 460  #: bytes of a case in a row, without its key and its value
+_DECIMAL = re.compile(r"-?\d+\.\d+")
 
 
 def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[NewCase]:
@@ -32,9 +39,33 @@ def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[New
         if kept.size > MAX_CASE:
             problem = f"case {key!r} has {size(kept.size)}, and the limit is {size(MAX_CASE)}"
             raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
-        digest = ids.of(value)
-        offers.append(NewCase(key, kept, "" if digest.startswith(UNSTABLE) else digest))
+        fields = field_texts(value, ids)
+        text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
+        offers.append(NewCase(key, kept, _stable_id(value, ids), text_digest))
     return offers
+
+
+def field_texts(record: Any, ids: ContentIds) -> dict[str, str]:
+    """Return the fields of a record for a comparison, in which 5, 5.0 and "5.00" are equal. Other values have none."""
+    if not isinstance(record, Mapping):
+        return {}
+    return {str(name): _field_text(value, ids) for name, value in record.items()}
+
+
+def _field_text(value: Any, ids: ContentIds) -> str:
+    if value is None or (isinstance(value, float) and isnan(value)):
+        return ""
+    if not isinstance(value, str | Number | date | UUID):
+        return _stable_id(value, ids)
+    text = str(value)
+    if _DECIMAL.fullmatch(text):
+        return text.rstrip("0").removesuffix(".")
+    return text.lower() if text in ("True", "TRUE", "False", "FALSE") else text
+
+
+def _stable_id(value: Any, ids: ContentIds) -> str:
+    digest = ids.of(value)
+    return "" if digest.startswith(UNSTABLE) else digest
 
 
 def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase, ...]]:

@@ -29,7 +29,7 @@ class QueueLaw:
                 self._newest = event.version
             case ev.CasesAdded():
                 for case in event.cases:
-                    require(not self._leases[case.key], f"{case.key} takes a new value after it has begun")
+                    self._check_new_value(case.key, state)
                     self._digests[case.key] = case.digest
             case ev.CasesLeased():
                 for key in event.keys:
@@ -45,6 +45,12 @@ class QueueLaw:
                 require(self._ends.pop(event.key, None) == "failed", f"{event.key} is retried, and has not failed")
                 del self._versions[event.key]
                 self._finished[event.key] &= set(event.keeps)
+
+    def _check_new_value(self, key, state):
+        is_at_start = key not in self._versions or self._ends.get(key) == "failed"
+        require(is_at_start, f"{key} takes a new value after it has begun")
+        steps = (step for step in state.steps.entries.values() if step.intent.place.item == key)
+        require(not any(step.may_have_acted for step in steps), f"{key} takes a new value after it has acted")
 
     def _is_leased(self, key, lease):
         return key not in self._ends and lease == self._leases[key]

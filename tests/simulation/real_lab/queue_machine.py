@@ -148,7 +148,12 @@ class QueueMachine(Machine):
         self.story.append(f"add {key} again with another amount")
         with self.for_free():
             self.run.add({key: {"amount": 1}})
-        require(self.run.cases[key].is_flagged, "lost", f"the new value of {key}")
+        case = self.run.cases[key]
+        if case.state == "failed" and not case.is_flagged:
+            require(case.value == {"amount": 1} and not self.orders_of(key), "lost", f"the correction of {key}")
+            self.run.add({key: self.cases()[key]})
+        else:
+            require(case.is_flagged, "lost", f"the new value of {key}")
 
     def edit(self):
         self.random.choice([self.edit_prompt, self.edit_arguments, self.edit_tool, self.move_call])()

@@ -6,9 +6,11 @@ A stage's `cost=` is charged at its end, but set aside when its case begins. So 
 from __future__ import annotations
 
 from collections import defaultdict
+from dataclasses import replace
 from fractions import Fraction
 from itertools import chain, islice
 
+from ...runs.budget import Budget
 from ...runs.cases import CaseRecord, CaseState
 from ...runs.model_calls import FREE
 from ...runs.run import RunStatus
@@ -16,6 +18,7 @@ from ..queues.table import graph_of, queue_of
 from ..state import RunState
 
 MAX_SAMPLE = 1000  #: archived cases that an estimate reads
+RECENT_CASES = 20  #: done ones, which tell what the next will cost
 MIN_INCREASE = Fraction(1, 2)  #: of the budget; cases keep coming, and each would bring a request of its own
 _OPEN: tuple[CaseState, ...] = ("waiting", "running", "asking")
 
@@ -58,6 +61,37 @@ def affordable_cases(state: RunState) -> int | None:
         return None
     left = state.budget.cost - state.paid_of_budget - state.ledger.held - promised_to_cases(state)
     return max(0, min(left // price, queue_of(state).total))
+
+
+def finishable_cases(state: RunState) -> int | None:
+    """Return how many further cases the money is likely to finish; None if that is unknown, or no limit."""
+    queue = queue_of(state)
+    if state.budget is None or state.budget.cost is None or not any(queue.recent_costs):
+        return None
+    usual = sum(queue.recent_costs) / len(queue.recent_costs)
+    # Even the last call needs room for its longest answer.
+    left = float(state.budget.cost - state.paid_of_budget - queue.max_reserved)
+    if left >= usual * sum(map(queue.count, _OPEN)):
+        return None
+    begun = queue.resumed.union(*(walker.cases for walker in queue.walkers.values()))
+    left -= sum(max(0.0, usual - float(queue.cases[key].cost)) for key in begun)
+    at_least = 0 if queue.count("running") else 1  # it may be cheaper, and if not, the queue asks for money
+    return max(at_least, int(left / usual))
+
+
+def lower_limits(state: RunState, old: Budget | None, new: Budget | None) -> RunState:
+    """Return a queue with the amounts of money that an edit of its `budget=` has lowered."""
+    limits, day = state.budget, state.day
+    if limits is None or old is None or new is None:
+        return state
+    if new.item is not None and new.item != old.item and (limits.item is None or new.item < limits.item):
+        limits = replace(limits, item=new.item)
+    cost = limits.cost if day is None else day.cost
+    is_edited = (new.cost, new.per) != (old.cost, old.per)
+    if is_edited and new.per == limits.per and new.cost is not None and cost is not None and new.cost < cost:
+        limits = replace(limits, cost=new.cost)
+        day = None if day is None else day._replace(cost=new.cost)
+    return state._replace(budget=limits, day=day)
 
 
 def lacks_money_to_begin(state: RunState) -> bool:

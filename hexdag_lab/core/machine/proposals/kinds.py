@@ -98,7 +98,8 @@ class _BudgetIncrease(_WithoutVersion):
 
     def electorate(self, state: RunState) -> Electorate:
         cost = self.increase.cost or Fraction(0)
-        return replace(plain_electorate(state, self.proposal), cost=cost, raises_cost=cost > 0)
+        electorate = plain_electorate(state, self.proposal)
+        return replace(electorate, cost=cost, raises_cost=cost > 0, funds_queue=state.queue is not None)
 
     def carry_out(self, step: Step, by: str) -> None:
         assert step.state.budget is not None

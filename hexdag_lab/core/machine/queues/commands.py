@@ -14,7 +14,7 @@ from ..state import RunState
 from ..step import Step
 from ..steps.announced import drop
 from .archive import settled_cases
-from .retries import plan_retry
+from .retries import plan_retry, will_start_over
 from .table import queue_of, waiting_steps
 
 
@@ -61,7 +61,11 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
         elif known.state == "waiting" and not known.leases:
             if done or known.digest != case.digest:
                 taken.append(case)
-        elif known.digest != case.digest and not known.has_changed:
+        elif known.digest == case.digest:
+            continue
+        elif not done and will_start_over(step.state, known):
+            taken.append(case)
+        elif not known.has_changed and not known.is_same_record(case):
             changed.append(key)
     if taken or changed:
         step.emit(ev.CasesAdded, cases=tuple(taken), by=by, changed=tuple(changed), done=done)

@@ -29,7 +29,7 @@ class CasesAdded(Event):
     """Cases have arrived.
 
     Attributes:
-        cases: The new ones, and known ones that have not begun and take another value.
+        cases: The new ones, and known ones that take another value, since they have not begun or will start over.
         changed: The keys that were offered with another value after they had begun.
         done: Whether they were handled before, and do not run.
     """

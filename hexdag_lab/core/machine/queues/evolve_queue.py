@@ -7,11 +7,12 @@ from typing import Any
 
 from ...base.frozen import FrozenDict
 from ...runs.cases import CaseRecord
+from ...runs.model_calls import FREE
 from ...runs.ratings import CheckColumn
 from ...runs.run import backoff
 from ...runs.steps import StepPlace
 from .. import events as ev
-from ..budget.case_costs import charge_stage
+from ..budget.case_costs import RECENT_CASES, charge_stage, lower_limits
 from ..model_calls.evolve_calls import receipt_of, reservation_of
 from ..proposals.evolve_proposals import signature_used
 from ..state import RunState
@@ -36,8 +37,9 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         if case is None:
             case = CaseRecord(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
             new.append(offered.key)
-        else:  # it has not begun, and keeps its place in the line
-            case = case._replace(value=offered.value, digest=offered.digest)
+        elif case.leases and e.by != queue.terms.source:
+            case = case._replace(corrected=case.corrected or case.digest)
+        case = case._replace(value=offered.value, digest=offered.digest, text_digest=offered.text_digest)
         rows.append(case._replace(state="done", ended_at=e.at) if e.done else case)
     for key in e.changed:
         if key in queue.cases:
@@ -45,7 +47,15 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         else:
             queue = queue._replace(archived=queue.archived.set(key, queue.archived[key]._replace(has_changed=True)))
     queue = queue.with_arrivals(new).with_cases(rows)
-    return state._replace(queue=queue._replace(changed=queue.changed + len(e.changed)))
+    if e.changed:
+        queue = queue._replace(changed=queue.changed + len(e.changed), changed_at=e.at)
+    return state._replace(queue=queue)
+
+
+def _terms_set(state: RunState, e: ev.QueueTermsSet) -> RunState:
+    queue = queue_of(state)
+    state = lower_limits(state, queue.terms.budget, e.terms.budget)
+    return state._replace(queue=queue._replace(terms=e.terms))
 
 
 def _at_next_stage(state: RunState, case: CaseRecord) -> CaseRecord:
@@ -84,8 +94,10 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
 def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     case = queue_of(state).cases[e.key]
     case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at)
-    state = state._replace(queue=outages.after_end(queue_of(state), case))
-    return _with_cases(state, [case])
+    queue = outages.after_end(queue_of(state), case)
+    if e.state == "done":
+        queue = queue._replace(recent_costs=(*queue.recent_costs, float(case.cost))[-RECENT_CASES:])
+    return state._replace(queue=queue.with_cases([case]))
 
 
 def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
@@ -159,7 +171,7 @@ def _load_due(state: RunState, e: ev.LoadDue) -> RunState:
 
 
 QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
-    ev.QueueTermsSet: lambda state, e: state._replace(queue=queue_of(state)._replace(terms=e.terms)),
+    ev.QueueTermsSet: _terms_set,
     ev.CasesAdded: _cases_added,
     ev.CasesLeased: _cases_leased,
     ev.CasesMoved: _cases_moved,
@@ -203,6 +215,10 @@ def _repaired(before: RunState, state: RunState, e: ev.Event) -> RunState:
     return state._replace(queue=outages.after_repair(queue_of(state)))
 
 
+def _version_committed(before: RunState, state: RunState, e: ev.Event) -> RunState:
+    return state._replace(queue=outages.after_repair(queue_of(state))._replace(max_reserved=FREE))
+
+
 def _with_row(state: RunState, case: CaseRecord) -> RunState:
     """For a change that no count or list depends on."""
     queue = queue_of(state)
@@ -238,13 +254,15 @@ def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunS
             case = case._replace(calls=(*case.calls, id_), cost=case.cost + (new.receipt.cost or 0))
         if (reservation := reservation_of(before, id_)) is not None and reservation.place is not None:
             case = _with_scope(case, reservation.place)
+            if reservation.amount > queue_of(state).max_reserved:
+                state = state._replace(queue=queue_of(state)._replace(max_reserved=reservation.amount))
         state = _with_row(state, case)
     return state
 
 
 QUEUE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.RunAttached: _without_walkers,
-    ev.VersionCommitted: _repaired,
+    ev.VersionCommitted: _version_committed,
     ev.CaseRetried: _repaired,
     ev.RunEnding: _run_ended,
     ev.RunFinished: _run_ended,

@@ -12,7 +12,7 @@ from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.cases import CaseRecord
 from ...runs.run import RunStatus
-from ..budget.case_costs import affordable_cases, count_working, lets_cases_go_on, unpaid_cases
+from ..budget.case_costs import affordable_cases, count_working, finishable_cases, lets_cases_go_on, unpaid_cases
 from ..execution.attempts import capable
 from ..execution.concurrency import is_serial
 from ..execution.leases import FULL_SECONDS, JOIN_SECONDS
@@ -66,7 +66,7 @@ def _has_inputs(state: RunState, version: int) -> bool:
 
 
 def _max_new_cases(state: RunState) -> int | None:
-    limits = max_fresh(queue_of(state)), affordable_cases(state)
+    limits = max_fresh(queue_of(state)), affordable_cases(state), finishable_cases(state)
     return min((limit for limit in limits if limit is not None), default=None)
 
 

@@ -11,6 +11,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..step import Step
 from .commands import add_cases, refusal_for
+from .state import QueueState
 from .table import is_source, queue_of
 
 
@@ -40,11 +41,13 @@ def take_cases(step: Step, m: ms.Succeeded) -> None:
     """They share a commit with the source's result, so a poll never ends without its cases."""
     if is_source(step.state, m.node) and step.current(m) is not None:
         for batch in m.cases:
-            add_cases(step, [_sign_case(step, case) for case in batch], by=m.node)
+            queue = queue_of(step.state)
+            cases = [replace(case, value=step.sign(case.value)) for case in batch if _is_news(queue, case)]
+            # A source that has put a further field into its keys still returns what was handled.
+            add_cases(step, filter(queue.under_shorter_key, cases), by=m.node, done=True)
+            add_cases(step, cases, by=m.node)
 
 
-def _sign_case(step: Step, case: NewCase) -> NewCase:
-    known = queue_of(step.state).case(case.key)
-    if known is not None and known.digest == case.digest:  # most of a poll, and never journaled
-        return case
-    return replace(case, value=step.sign(case.value))
+def _is_news(queue: QueueState, case: NewCase) -> bool:
+    known = queue.case(case.key)
+    return known is None or case.digest not in (known.digest, known.corrected or known.digest)

@@ -20,6 +20,17 @@ def actions_of(state: RunState, case: CaseRecord) -> list[StepEntry]:
     return [entry for entry in entries if entry.may_have_acted]
 
 
+def will_start_over(state: RunState, case: CaseRecord) -> bool:
+    """Whether a case has failed before any action, and has not begun again. Its value can then be corrected."""
+    is_retried = case.state == "waiting" and not case.version
+    if not (case.state == "failed" or is_retried) or actions_of(state, case):
+        return False
+    acting = {name for version in state.versions for name, spec in version.dag.nodes.items() if spec.effects}
+    if case.retries:  # its row does not say how far the earlier passes came
+        return not acting
+    return acting.isdisjoint((*case.results, case.stage))
+
+
 def plan_retry(state: RunState, case: CaseRecord) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
     """Return the `keeps` and the `replays` of a `CaseRetried`."""
     stages = graph_of(state, case.version).stages

@@ -12,7 +12,7 @@ from ...base.persistent.heap import Heap, pop, push
 from ...base.persistent.overlay import Overlay
 from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
-from ...runs.cases import CaseRecord, CaseState, QueueTerms
+from ...runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
 from ...runs.ratings import CheckColumn, Rating
 from ...runs.run import Failure
 
@@ -91,12 +91,14 @@ class QueueState(NamedTuple):
         archived_count: How many those are. `archived_cost` is what their model calls have cost.
         arrivals: All keys in the order of their numbers, in pages.
         counts: See `count`.
-        changed: How many cases are flagged with `has_changed`.
+        changed: How many cases are flagged with `has_changed`. `changed_at` is the time of the latest flag.
         fresh: The waiting cases without a version, by number. Only its first entry is sure to hold.
         resumed: The waiting cases that have a version.
         walkers: By their fences, as text.
         unloadable: By version, as text.
         full_at: When the pool last had no room for a further walker.
+        recent_costs: What the latest done cases have cost.
+        max_reserved: The most that one call of a case has reserved since the last change.
     """
 
     terms: QueueTerms
@@ -118,6 +120,9 @@ class QueueState(NamedTuple):
     full_at: float | None = None
     ratings: Overlay[Rating] = Overlay({})
     tests: tuple[CheckColumn, ...] = ()
+    changed_at: float = 0.0
+    recent_costs: tuple[float, ...] = ()
+    max_reserved: Fraction = Fraction(0)
 
     @property
     def total(self) -> int:
@@ -135,6 +140,14 @@ class QueueState(NamedTuple):
     def case(self, key: str) -> CaseRecord | None:
         """Return the row of a case, which may be a small one."""
         return self.cases.get(key) or self.archived.get(key)
+
+    def under_shorter_key(self, offered: NewCase) -> CaseRecord | None:
+        """Return the case "T1" for a new "T1/2" with the same record."""
+        parts = offered.key.split("/")
+        if len(parts) == 1 or self.case(offered.key) is not None:
+            return None
+        known = filter(None, map(self.case, (*parts, "/".join(parts[:-1]))))
+        return next((case for case in known if case.is_same_record(offered)), None)
 
     def key_at(self, number: int) -> str:
         page, place = divmod(number, KEYS_PER_PAGE)

@@ -5,6 +5,11 @@ from __future__ import annotations
 from ..state import RunState
 from .table import queue_of
 
+FLAG_ADVICE = (
+    "If each message is a case of its own, put the message's id into the key, "
+    "and first add the handled ones under their new keys with done=True (--done in a terminal)."
+)
+
 
 def troubles(state: RunState) -> list[str]:
     return list(filter(None, (describe_failed_poll(state), describe_outage(state))))

@@ -143,16 +143,15 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     could keep it going for ever. A request for changes never rejects the proposal of a study."""
     if _needs_person(electorate) and not isinstance(policy, PersonForRisk):
         policy = PersonForRisk(policy)
+    if _can_wait(electorate):
+        now = electorate.opened_at  # so no deadline passes
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
-    if not _can_wait(electorate):
-        return policy.evaluate(ballots, electorate, now)
-    at = electorate.opened_at  # so no deadline passes
-    opinion = policy.evaluate(ballots, electorate, at)
+    opinion = policy.evaluate(ballots, electorate, now)
     if opinion.verdict is not Verdict.NO or not electorate.measured:
         return opinion
     without_requests = {name: b for name, b in ballots.items() if b.choice is not Choice.REQUEST_CHANGES}
-    return policy.evaluate(without_requests, electorate, at)
+    return policy.evaluate(without_requests, electorate, now)
 
 
 def _opinion_on_money(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
@@ -182,7 +181,7 @@ def _needs_person(electorate: Electorate) -> bool:
 
 
 def _can_wait(electorate: Electorate) -> bool:
-    return electorate.measured or electorate.fixes_file or electorate.changes_queue
+    return electorate.measured or electorate.fixes_file or electorate.changes_queue or electorate.funds_queue
 
 
 def needs_owner(policy: Policy) -> bool:
