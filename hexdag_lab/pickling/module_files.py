@@ -94,7 +94,7 @@ def _read(name: str) -> ModuleFile | None:
     return ModuleFile(decode_source(data), spec.origin, folders)
 
 
-@lru_cache(maxsize=1000)
+@lru_cache(maxsize=8192)  # a package that does not fit is compiled again each time
 def imported_by(text: str, package: str) -> tuple[str, ...]:
     """The modules that a text may import."""
     try:

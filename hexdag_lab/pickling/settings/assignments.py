@@ -29,7 +29,7 @@ from ...core.runs.settings import SettingPlace
 from . import effects
 from .call_state import SETTER
 from .effects import CALLED, COMPUTED, Chain, CodeEffects
-from .library_globals import home_of
+from .library_globals import home_of, is_vendored
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read
 
 MAX_ARGUMENT_DEPTH = 2  #: as in `prepare(vendor.config.http)`; a recursive function would go on forever
@@ -89,7 +89,7 @@ class Assignments:
         if not is_library_file(str(main.get("__file__"))):
             self._search_top_level(main, _PROGRAM)
         for name, module in own.items():
-            if any(_may_assign(text) for text in texts_of(vars(module))):
+            if not is_vendored(name) and any(_may_assign(text) for text in texts_of(vars(module))):
                 self._search_top_level(vars(module), name)
         for frame in stack_from(innermost_frames().get(threading.main_thread().ident or 0) or sys._getframe()):
             if not frame.f_code.co_name.startswith("<"):

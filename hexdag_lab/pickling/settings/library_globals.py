@@ -8,8 +8,9 @@ from __future__ import annotations
 import linecache
 import re
 import sys
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 from ...core.dag.code.own_code import THIS, is_installed, package_of
@@ -27,6 +28,25 @@ def home_of(value: Any) -> SettingPlace | None:
         if attributes_of(sys.modules.get(place.module)).get(place.name, MISSING) is value:
             return place
     return None
+
+
+def is_vendored(module: str) -> bool:
+    """Return whether a module that counts as the user's own was installed, as by `pip install --target`."""
+    file = _file_of(package_of(module))
+    return bool(file) and _is_recorded(file)
+
+
+@lru_cache(maxsize=1000)
+def _is_recorded(file: str) -> bool:
+    path = Path(file)
+    return path in installed_in(path.parent.parent if path.stem == "__init__" else path.parent)
+
+
+@cache
+def installed_in(folder: Path) -> set[Path]:
+    """Return the files that an installer has put into a folder."""
+    records = (record.read_text("utf-8", "replace") for record in folder.glob("*.dist-info/RECORD"))
+    return {folder / line.rsplit(",", 2)[0] for record in records for line in record.splitlines()}
 
 
 def is_library(module: str) -> bool:

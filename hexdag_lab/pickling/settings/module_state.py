@@ -25,6 +25,7 @@ from ...core.dag.code.own_code import is_own
 from ...core.dag.code.syntax import body_of, run_at_once
 from ...core.runs.settings import PathStep, SettingPlace
 from .effects import lazy_names
+from .library_globals import is_vendored
 from .values import CONTAINERS, MAX_PARTS, MISSING, SCALARS, attributes_of, is_plain, read, secrets_in, write
 
 MAX_DEPTH = 4  #: as in `settings.database.pool.size`
@@ -45,6 +46,8 @@ class _Member(NamedTuple):
 
 def state_of(name: str, assigned: Callable[[], Collection[SettingPlace]]) -> str:
     """Return the state of an imported module as a text. `assigned` returns the places that the program assigns."""
+    if is_vendored(name) and all(place.module != name for place in assigned()):
+        return ""  # a library may have thousands of modules
     names = attributes_of(sys.modules.get(name))
     text = "".join(texts_of(names))
     literals, computed = _bindings_in(text)

@@ -19,6 +19,7 @@ from ....core.dag.code.own_code import is_library_file, package_of
 from ....core.dag.code.secrets import masked_code
 from ....core.dag.code.syntax import lines_of, parsed
 from ....pickling.module_files import NEVER_OWN
+from ....pickling.settings.library_globals import installed_in
 from . import hooks
 from .instrument import instrument
 
@@ -138,12 +139,6 @@ def _is_library_folder(folder: str) -> bool:
 def _is_own(name: str, file: str) -> bool:
     if not file.endswith(".py") or is_library_file(file) or package_of(name) in NEVER_OWN:
         return False
+    # The text alone of a package from `pip install --target` would not run.
     folders = (Path(entry).absolute() for entry in sys.path if not _is_library_folder(entry))
-    return Path(file).is_file() and not any(Path(file) in _installed_in(folder) for folder in folders)
-
-
-@cache
-def _installed_in(folder: Path) -> set[Path]:
-    """The files of packages outside site-packages, as by `pip install --target`. Their text alone would not run."""
-    records = (record.read_text("utf-8", "replace") for record in folder.glob("*.dist-info/RECORD"))
-    return {folder / line.rsplit(",", 2)[0] for record in records for line in record.splitlines()}
+    return Path(file).is_file() and not any(Path(file) in installed_in(folder) for folder in folders)
