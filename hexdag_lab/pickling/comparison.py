@@ -42,7 +42,7 @@ class Fact(NamedTuple):
     """What is known about the part at `path` of a global. It is stored with the code, and has no secret.
 
     "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared.
-    `source` is the environment variable that has a model's name."""
+    `source` is the environment variable that has a model's name or an address."""
 
     variable: str
     path: str
@@ -89,6 +89,8 @@ def marked_tools(code: Any) -> dict[str, Any]:
 
 
 def _with_source(fact: Fact) -> Fact:
+    if fact.kind == "address":
+        return fact._replace(source=min(_variables_with_host(fact.shown), default=""))
     if fact.kind != "model":
         return fact
     return fact._replace(source=min(_variables_naming(fact.shown), default=""))
@@ -197,8 +199,10 @@ def _differences(facts: list[Fact], copy: dict[str, ObjectPart]) -> Iterator[Cop
 
 
 def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDifference:
-    if fact.kind == "address" and (variable := _variable_behind(shown, fact.shown)):
+    if fact.kind == "address" and (variable := min(_variables_with_host(shown, fact.shown), default="")):
         return CopyDifference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
+    if fact.kind == "address" and fact.source and not os.environ.get(fact.source):
+        return CopyDifference(f"it uses {shown}, not {fact.shown}, as the worker lacks {fact.source}", is_fatal=False)
     text = f"`{fact.path}` is {shown} there, not {fact.shown}"
     if fact.kind == "model" and (variable := _variable_behind_model(part.value, fact)):
         return CopyDifference(f"{text}; if that is not intended, check the worker's {variable}", is_fatal=False)
@@ -216,16 +220,15 @@ def _variable_behind_model(model: Any, original: Fact) -> str:
     return min(_variables_naming(str(model or "")) - unchanged, default="")
 
 
-def _variable_behind(address: str, original: str) -> str:
-    """Return the environment variable from which an address has its host; "" if there is none."""
+def _variables_with_host(address: str, original: str = "") -> Iterator[str]:
+    """Yield the environment variables from which an address may have its host, or a piece that `original` lacks."""
     host = address.rpartition("/")[2]
     if host in ("", _NONE):
-        return ""
-    for name, value in sorted(os.environ.items()):
+        return
+    for name, value in os.environ.items():
         is_piece = _HOST_VARIABLE.search(name) and len(value) > 3 and value in host and value not in original
         if is_piece or ((url := _URL.match(value)) and url["host"] == host):
-            return name
-    return ""
+            yield name
 
 
 def _tool_differences(fact: Fact, found: Fact | None, copy: dict[str, ObjectPart]) -> Iterator[CopyDifference]:

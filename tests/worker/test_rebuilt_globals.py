@@ -188,6 +188,15 @@ def test_a_host_from_the_workers_environment_only_warns(cells, lab, monkeypatch)
         assert result(lab, names) == "small"
 
 
+@pytest.mark.parametrize("default", ["http://127.0.0.1:1", None])
+def test_a_default_address_only_warns_if_the_worker_lacks_the_variable(cells, lab, monkeypatch, default):
+    monkeypatch.setenv("SHOP_SERVER", "http://127.0.0.1:2")
+    made = f"runner = Runner(base_url=os.getenv('SHOP_SERVER', {default!r}))"
+    names = cells(made, SOLVE, "def configure(): os.environ.pop('SHOP_SERVER', None)")
+    with pytest.warns(UserWarning, match="the worker lacks SHOP_SERVER"):
+        assert result(lab, names) == "small"
+
+
 @pytest.mark.parametrize("prefix", ["", "openai/"])
 @pytest.mark.parametrize(("here", "there"), [("large", "tiny"), ("", "tiny"), ("large", "")])
 def test_a_model_from_the_workers_environment_only_warns(cells, lab, monkeypatch, prefix, here, there):

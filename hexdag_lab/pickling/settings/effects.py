@@ -182,6 +182,7 @@ def lazy_names(text: str) -> frozenset[str]:
     by_name = {function.name: names for function, names in filled.items()}
     lazy = set[str]()
     for function in functions:
+        lazy.update(_ticked_off_by(function))
         nodes = list(ast.walk(function))
         tested = {_last_name(part) for node in nodes if isinstance(node, ast.If) for part in ast.walk(node.test)}
         called = [by_name.get(_last_name(node.func), set()) for node in nodes if isinstance(node, ast.Call)]
@@ -189,6 +190,21 @@ def lazy_names(text: str) -> frozenset[str]:
             if names & tested:
                 lazy |= names
     return frozenset(lazy)
+
+
+def _ticked_off_by(function: Function) -> set[str]:
+    """Return the private collections that list finished work, as in `if x not in _done: load(x); _done.add(x)`."""
+    tested, extended = set[str](), set[str]()
+    does_work = False
+    for node in ast.walk(function):
+        match node:
+            case ast.Compare(ops=[ast.In() | ast.NotIn()], comparators=[collection]):
+                tested.add(_last_name(collection))
+            case ast.Expr(ast.Call(ast.Attribute(collection, "add" | "append"))):
+                extended.add(_last_name(collection))
+            case ast.Expr(ast.Call(called)):
+                does_work |= _last_name(called) not in ("print", "debug", "info", "warning")
+    return {name for name in tested & extended if does_work and name.startswith("_")}
 
 
 def _filled_by(function: Function) -> Iterator[str]:

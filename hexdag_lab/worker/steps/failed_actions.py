@@ -15,6 +15,7 @@ from .sent_requests import MAIL, READING_METHODS, SentRequest
 
 #: The server, or the one behind a gateway, may have done the work. 520 and 524 are Cloudflare's 502 and 504.
 UNCERTAIN_STATUSES = frozenset({500, 502, 504, 520, 524})
+_LOGIN = re.compile(r"/(token|access_?token|authenticate|login)/?$", re.IGNORECASE)  #: such a POST does no work
 _STATUS_ATTRIBUTES = ("status_code", "status", "http_status", "code")
 _CUT_ANSWERS = frozenset({"ClientPayloadError", "ContentTooShortError", "IncompleteReadError"})
 #: Database drivers have one class for all faults of a connection, so only the message tells them apart.
@@ -37,7 +38,7 @@ def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> S
     elif ending.has_lost_its_answer:
         return replace(outcome, state="unknown")
     requests = inside.requests or []
-    writes = [each for each in requests if each.method not in READING_METHODS]
+    writes = [each for each in requests if each.method not in READING_METHODS and not _LOGIN.search(each.path)]
     if inside.calls is not None and inside.calls.has_called_model:
         writes = [each for each in writes if format_of(each.path) is None]
     return replace(outcome, doubt=_why_by_writes(writes) or _why_by_errors(errors, requests))

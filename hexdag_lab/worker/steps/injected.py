@@ -31,7 +31,7 @@ _OF_LANGGRAPH = ("checkpoint_", "langgraph_", "messages", "remaining_steps", "is
 #: Fields that say when or how often a tool is called, and not for whom.
 _CHANGING_NAME = re.compile(
     r"(^|_)(at|attempts?|calls|clock|count|counter|deadline|nonce|now|started|time|timestamp|today|tries|ts)$"
-    r"|^(correlation|request|run|span|trace)_?id$",
+    r"|(^|_)(correlation|invocation|span|trace)_?id$|^(x_)?(req|request|run)_?(uu)?id$",
     re.IGNORECASE,
 )
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}\.\d+")
