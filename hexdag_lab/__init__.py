@@ -77,7 +77,7 @@ if TYPE_CHECKING:
     from .worker import Note, Rejected, RunContext, context, question, tool
     from .worker.scores.score import Score, score
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 
 __all__ = [
     "Agent",
