@@ -35,7 +35,7 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: ## agents plan and act, you approve a refund, and a worker dies; also ARGS=research or ARGS=notebook
+demo: ## a plan, a refund that waits, a killed worker, and a tested fix; also ARGS=research or ARGS=notebook
 	@sh .ci/bootstrap .venv-demo
 	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 

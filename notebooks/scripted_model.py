@@ -6,12 +6,13 @@ import os
 import re
 from typing import Any
 
-from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint, ToolCall
+from hexdag_lab.demo import desk_script
+from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 
 
-def start(script: Script) -> ScriptedEndpoint:
+def start(script: Script, *, mini: Script | None = None) -> ScriptedEndpoint:
     """Start an OpenAI-compatible server on this machine, and point the clients of this kernel and its workers at it."""
-    server = ScriptedEndpoint(script)
+    server = ScriptedEndpoint(script, by_model={"gpt-4o-mini": mini or script})
     os.environ["OPENAI_BASE_URL"] = server.url
     os.environ["OPENAI_API_KEY"] = "none"
     return server
@@ -21,26 +22,21 @@ def start(script: Script) -> ScriptedEndpoint:
 
 
 def help_desk(prompt: str) -> Any:
-    """Play the agent, which refunds whatever is asked for, and the reviewer."""
-    if "Approve refunds only" in prompt:
-        return _review_refund(prompt)
-    order = _find(r"\b([A-Z]-\d+)\b", prompt)
-    if "status:" not in prompt:
-        return ToolCall("find_order", {"order": order})
-    if "status: on its way" in prompt:
-        return "Your order is on its way, and should arrive this week."
-    if "was rejected" in prompt:
-        return "I am sorry, but we cannot refund this order."
-    price = int(_find(r"price: \$(\d+)", prompt))
-    if "Refunded" in prompt:
-        return f"I am sorry about that. We have refunded ${price}."
-    return ToolCall("refund", {"order": order, "amount": price})
+    """Play the coach, and the agent, which refunds whatever its prompt does not forbid."""
+    if "set_prompt" not in prompt:
+        return desk_script.answer(prompt)
+    text = "Settle this ticket, and mail the customer. Refund only within 30 days."
+    if text in prompt:  # the reader has taken this version, and started again
+        text += " Make no exception."
+    return {
+        "reason": "the prompt sets no time limit",
+        "steps": [{"do": "set_prompt", "prompt": "PROMPT", "text": text}],
+    }
 
 
-def _review_refund(prompt: str) -> dict[str, str]:
-    if "I dropped" in prompt:
-        return {"reason": "the customer caused the damage", "decision": "reject"}
-    return {"reason": "the goods arrived damaged", "decision": "approve"}
+def careless_help_desk(prompt: str) -> Any:
+    """Play a small model, which overlooks the time limit."""
+    return desk_script.answer(re.sub(r"\d+ days", "", prompt))
 
 
 # -- Many documents

@@ -195,9 +195,9 @@ def test_a_plain_installation_checks_and_improves_a_notebook(
 def test_a_plain_installation_runs_the_demos(source: str, wheel: Path, home: Path, tmp_path: Path) -> None:
     programs = installation(source, wheel, tmp_path / "environment")
     text = output_of(programs, home, "demo", "--yes")
-    assert "The demo has killed w" in text
+    assert "The demo has killed the worker" in text
     assert "10 writes, 0 repeated" in text
-    assert "21 requests, 0 repeated" in text
+    assert "26 requests, 0 repeated" in text
     text = output_of(programs, home, "demo", "research", "--yes")
     assert text.startswith("Dashboard: http://")
     assert "\nAdvice: " in text

@@ -1,4 +1,4 @@
-"""`hexdag-lab demo` from start to end: a plan and its votes, agents at work, a killed worker, and the user's vote."""
+"""`hexdag-lab demo` from start to end: a plan and its votes, cases, a killed worker, a refund, and a tested fix."""
 
 from __future__ import annotations
 
@@ -19,20 +19,24 @@ from ..agents.model_config import Endpoint
 from ..core.base.errors import HexdagError, LabInUse
 from ..core.base.wording import counted
 from ..core.dag.dag import Dag
+from ..core.machine.proposals.apply_proposal import missing_votes
+from ..core.machine.queues.table import queue_of
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal, ProposalState
 from ..core.runs.model_calls import Models
+from ..core.studies.node_prompts import sentences_of
 from ..demo import desk, desk_script
 from ..demo.shop import Shop
-from ..lab import Lab, ProposalHandle, Run
-from ..lab.waiting import is_at_standstill
+from ..lab import Lab, ProposalHandle
+from ..lab.queue import Queue
+from ..lab.queues.waits import KnownCases
 from ..testing.endpoint import ScriptedEndpoint
 from ..views.model.wording import clean
 from ..views.render import terminal
 from ..views.render.terminal import say
 from ..views.render.terminal_calls import calls_card
 from ..views.session.dashboard_process import DashboardProcess
-from .demo_ending import offer_dashboard, program, say_where_the_lab_is
+from .demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_vote import UserVote, print_ballots
 from .parser import screen
@@ -41,11 +45,14 @@ BUDGET = 1  #: dollars
 WORKERS = 2  #: one to kill, and one to take over
 CANCEL_SECONDS = 5.0
 MAX_REASON_LENGTH = 200
-KILL_ROWS = 6  #: a heading and the waves, so that the pause comes before the kill
+BAD_CASE = "T5"
+GOOD_CASE = "T1"
+NOTE = f"Refund only within {desk.MAX_DAYS} days."
+KILL_ROWS = 7  #: a heading and the waves, so that the pause comes before the kill
 
 
 def run_demo(options: argparse.Namespace) -> None:
-    """Take a new run through all steps."""
+    """Take a new queue through all steps."""
     console = screen()
     asks = sys.stdin.isatty() and console.is_terminal and not options.yes
     pager = DemoPager(console, waits=asks)
@@ -54,7 +61,7 @@ def run_demo(options: argparse.Namespace) -> None:
         server = stack.enter_context(ScriptedEndpoint(desk_script.answer))
         shop = _open_shop(stack)
         lab = stack.enter_context(_open_lab(options))
-        run = _start_run(lab, server, shop, options.run_id)
+        run = _open_queue(lab, server, shop, options.run_id)
         stack.callback(_cancel_if_unfinished, run)
         serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
         dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
@@ -68,8 +75,12 @@ def run_demo(options: argparse.Namespace) -> None:
         address = "" if dashboard is None else dashboard.address()
         address = address and f"{address}&page=Run&run={run.id}"
         waits_for_browser = bool(options.serve and address) and not options.yes
-        demo.decide(call, UserVote(lab.owner.id, pager, address, asks, waits_for_browser))
+        user = UserVote(lab.owner.id, pager, address, asks, waits_for_browser)
+        demo.decide(call, user)
         demo.show_books()
+        lab.queue(run.id, tests=[desk.no_late_refund])  # with tests, agents could not have applied the plan alone
+        demo.decide_fix(demo.ask_for_fix(), user)
+        demo.show_next_case()
 
         with pager.step():
             _say_what_is_next(options.store, run, console, has_dashboard=bool(address))
@@ -100,21 +111,22 @@ def _open_lab(options: argparse.Namespace) -> Lab:
         raise LabInUse("another process leads this lab; end it, or start the demo in another folder") from None
 
 
-def _start_run(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | None) -> Run:
+def _open_queue(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | None) -> Queue:
+    name = free_run_id(lab, run_id)
     for agent in desk.team():
         lab.add_agent(agent)
-    inputs = {"tickets": desk_script.TICKETS, "model": Endpoint(desk_script.MODEL, server.url), "shop": shop}
-    return lab.start(goal=desk.GOAL, inputs=inputs, run_id=run_id, policy=desk.POLICY, budget=BUDGET)
+    inputs = {"model": Endpoint(desk_script.MODEL, server.url), "shop": shop}
+    return lab.queue(name, Dag.of(desk.solve), inputs=inputs, policy=desk.POLICY, budget=BUDGET)
 
 
-def _cancel_if_unfinished(run: Run) -> None:
-    """After Ctrl-C, its refund would stay in the inbox, beside that of the next demo."""
+def _cancel_if_unfinished(run: Queue) -> None:
+    """A queue does not end by itself, and after Ctrl-C its refund would stay in the inbox."""
     if not run.resting:
         with suppress(HexdagError, TimeoutError):
             run.cancel(reason="the demo has ended").wait(CANCEL_SECONDS)
 
 
-def _say_what_is_next(store: str, run: Run, console: Console, *, has_dashboard: bool) -> None:
+def _say_what_is_next(store: str, run: Queue, console: Console, *, has_dashboard: bool) -> None:
     command = program("hexdag-lab")
     console.print(f"\nThe code: {desk.__file__.removeprefix(f'{Path.cwd()}/')}", soft_wrap=True)
     if not store.startswith("memory:"):
@@ -127,7 +139,7 @@ def _say_what_is_next(store: str, run: Run, console: Console, *, has_dashboard: 
 class DeskDemo:
     """The steps of one run. What they print is read from the run, the shop's ledger and the model's server."""
 
-    run: Run
+    run: Queue
     pager: DemoPager
     shop: Shop
     server: ScriptedEndpoint
@@ -135,14 +147,15 @@ class DeskDemo:
     def introduce(self) -> None:
         """Say what is scripted."""
         with self.pager.step() as console:
-            say(console, Text(f"Goal: {self.run.goal}", "bold"))
-            say(console, "The tickets and the shop are invented. The planner, the voters and the model are")
-            say(console, "scripted, and you pay nothing. The lab, its workers and the HTTP calls are real.")
+            say(console, Text("A support desk: a queue of tickets, and an agent that can pay refunds", "bold"))
+            say(console, "The tickets and the shop are invented. All agents and the model are scripted,")
+            say(console, "and you pay nothing. The lab, its workers and the HTTP calls are real.")
 
     def show_plans(self) -> None:
         """Print each plan with its votes, once one is applied."""
         self.pager.heading("1. A planner proposes a graph, and votes count by trust")
-        state = self.pager.follow(self.run, lambda state: bool(state.dag.nodes) or state.resting)
+        self.run.tell("planner", desk.GOAL, via="terminal")
+        state = self.pager.follow(self.run, lambda state: state.version > 1 or state.resting)
         with self.pager.step() as console:
             for plan in state.proposals.values():
                 if plan.by == "planner":
@@ -151,13 +164,12 @@ class DeskDemo:
 
     def show_work(self) -> ProposalHandle:
         """Follow the agents until only one call is left, and return that."""
-        self.pager.heading("2. An agent with tools settles each ticket")
-        self.pager.follow(self.run, is_at_standstill)
-        self._raise_if_failed()
-        solved = self.run.result("triage")
+        self.pager.heading("2. Tickets arrive, and each goes through the graph by itself")
+        self.run.add(desk_script.TICKETS)
+        self._follow_cases()
         with self.pager.step() as console:
             for ticket in desk_script.TICKETS:
-                say(console, f"{ticket}  {self._tool_calls_of(ticket) if ticket in solved else 'dropped as spam'}")
+                say(console, f"{ticket}  {self._tool_calls_of(ticket) or 'dropped as spam'}")
         (call,) = (proposal for proposal in self.run.proposals.values() if proposal.kind == "tool_call")
         return call
 
@@ -172,39 +184,45 @@ class DeskDemo:
         return " → ".join(texts)
 
     def kill_worker(self, call: ProposalHandle, *, has_own_workers: bool) -> None:
-        """Kill the worker in which the call waits, and follow the node to its next one. No action is in flight."""
+        """Kill the worker in which the call waits, and let the lab notice. No action is in flight."""
         self.pager.make_room(KILL_ROWS)
         self.pager.heading("3. A worker dies in the middle of a ticket")
-        worker = self._worker_process() if has_own_workers else None
+        assert call.step is not None
+        ticket = call.step.item
+        worker = self._worker_process(call.step.arguments["order"]) if has_own_workers else None
         if worker is None or call.terminal:
             why = "it kills only workers of its own" if worker is None else "the refund is already decided"
             with self.pager.step() as console:
                 say(console, f"The demo leaves this step out, because {why}.")
             return
-        before = self.run.nodes["solve"]
+        walker = queue_of(self.run.state).cases[ticket].walker
         worker.kill()
-        self.pager.follow(self.run, lambda state: self._has_restarted(state, before.attempt))
-        self._raise_if_failed()
-        assert call.step is not None
-        replayed = [step for step in self.run.steps("solve", call.step.item) if step.replayed]
-        answers = counted(sum(step.kind == "model" for step in replayed), "answer")
-        tools = " and ".join(step.name for step in replayed if step.kind == "tool")
+        self.pager.follow(self.run, lambda state: not walker or queue_of(state).cases[ticket].walker != walker)
         with self.pager.step() as console:
-            say(console, f"The demo has killed {before.worker}, the process {worker.pid}, with SIGKILL.")
-            say(console, f"{call.step.item} starts again on {self.run.nodes['solve'].worker}, from its first line.")
-            say(console, f"The journal replays {answers} of the model, {tools}.")
+            say(console, f"The demo has killed the worker of {ticket}, the process {worker.pid}, with SIGKILL.")
+            say(console, "The conversation and the open request are safe in the journal.")
 
-    def _worker_process(self) -> psutil.Process | None:
-        """Return the process that has written to the ledger last, if this one has started it."""
-        pid = self.shop.entries()[-1].pid
+    def _worker_process(self, order: str) -> psutil.Process | None:
+        """Return the process that has written about an order last, if this one has started it."""
+        pid = [entry.pid for entry in self.shop.entries() if entry.order == order][-1]
         return next((child for child in psutil.Process().children(recursive=True) if child.pid == pid), None)
 
-    def _has_restarted(self, state: RunState, attempt: int) -> bool:
-        solve = self.run.in_state(state).nodes["solve"]
-        return state.resting or (solve.attempt > attempt and is_at_standstill(state))
+    def _print_replay(self, console: Console, ticket: str) -> None:
+        replayed = [step for step in self.run.steps("solve", ticket) if step.replayed]
+        if not replayed:
+            return
+        answers = counted(sum(step.kind == "model" for step in replayed), "answer")
+        tools = " and ".join(step.name for step in replayed if step.kind == "tool" and step.state == "done")
+        say(console, f"Another worker starts the agent of {ticket} again, from its first line.")
+        say(console, f"The journal replays {answers} of the model, {tools}.")
+
+    def _follow_cases(self) -> RunState:
+        state = self.pager.follow(self.run, KnownCases(self.run.state).stand_still)
+        self._raise_if_failed()
+        return state
 
     def decide(self, call: ProposalHandle, user: UserVote) -> None:
-        """Get the user's vote on the call, and follow the run to its end."""
+        """Get the user's vote on the call, and follow its case to the end."""
         state = self.run.state
         record = state.proposals[call.id]
         with self.pager.step(f"4. A refund above ${desk.REFUND_LIMIT} needs your yes") as console:
@@ -217,13 +235,14 @@ class DeskDemo:
         user.decide(call, str(record.seen), "Pay this refund?")
         self._run_to_end()
         with self.pager.step() as console:
+            self._print_replay(console, call.step.item)
             if call.state is ProposalState.REJECTED:
                 (refund,) = (step for step in self.run.steps("solve", call.step.item) if step.state == "rejected")
                 say(console, f"The model reads: {clean(str(refund.error), MAX_REASON_LENGTH)}")
             say(console, f"{call.step.item}: {self.run.result('solve')[call.step.item]}")
 
     def _run_to_end(self) -> None:
-        state = self.pager.follow(self.run, is_at_standstill)
+        state = self._follow_cases()
         # After a vote from another terminal, the kill can hit the refund. The lab then asks whether it was done.
         for question in state.open_questions():
             with self.pager.step() as console:
@@ -234,6 +253,9 @@ class DeskDemo:
     def _raise_if_failed(self) -> None:
         if self.run.resting:
             self.run.wait()
+        for case in self.run.cases.values():
+            if case.state == "failed":
+                raise HexdagError(f"the ticket {case.key} has failed: {case.error}")
 
     def show_books(self) -> None:
         """Print what the shop and the model's server have seen. Neither asks the lab."""
@@ -245,6 +267,45 @@ class DeskDemo:
             _print_count(console, "The model server's bill", requests, "request")
             say(console, f"The lab's own count, at example prices: {self.run.calls.totals}")
 
+    def ask_for_fix(self) -> ProposalHandle:
+        """Rate two cases in the user's place, and return the planner's proposal."""
+        self.run.rate(GOOD_CASE, "good", via="rule")
+        self.run.rate(BAD_CASE, "bad", NOTE, expect={"refund": None}, via="rule")
+        with self.pager.step("6. One refund was a mistake, and the planner proposes a fix") as console:
+            say(console, f'{BAD_CASE}: "{desk_script.TICKETS[BAD_CASE]}"')
+            say(console, f'The demo rates {GOOD_CASE} as good, and {BAD_CASE} as bad: "{NOTE}"')
+        fix = self.run.tell("planner", "Fix the bad cases", via="terminal").wait()
+        if not isinstance(fix, ProposalHandle):
+            raise HexdagError(f"the planner has proposed nothing: {fix}")
+        return fix
+
+    def decide_fix(self, fix: ProposalHandle, user: UserVote) -> None:
+        """Test the fix on the past cases, and get the user's vote after those of the agents."""
+        writes_before = len(self.shop.entries())
+        test = fix.test().wait()
+        new_writes = counted(len(self.shop.entries()) - writes_before, "write")
+        state = self.pager.follow(self.run, lambda state: fix.terminal or not missing_votes(state.proposals[fix.id]))
+        record = state.proposals[fix.id]
+        new_prompt = sentences_of(record.changeset.new_specs["solve"])["PROMPT"]
+        with self.pager.step("7. The fix is tested on past tickets, and needs your yes") as console:
+            say(console, Text(f"- {desk.PROMPT}", "red"))
+            say(console, Text(f"+ {new_prompt}", "green"))
+            for line in str(test).splitlines():
+                say(console, line)
+            say(console, f"The test was a dry run: the shop has seen {new_writes}.")
+            print_ballots(console, desk.TRUST, record.cast())
+            user.print_address()
+        user.decide(fix, str(record.seen), "Use this prompt for new tickets?")
+
+    def show_next_case(self) -> None:
+        """Show what the user's decision means for a ticket like the bad one."""
+        (ticket,) = self.run.add(desk_script.LATER_TICKETS)
+        self._follow_cases()
+        case = self.run.cases[ticket]
+        with self.pager.step(f"8. The next ticket gets version {case.version}, and no old one runs again") as console:
+            say(console, f'{ticket}: "{case.value}"')
+            say(console, f"{self._tool_calls_of(ticket)}: {case.results['solve']}")
+
     def _print_ledger(self, console: Console) -> None:
         entries = self.shop.entries()
         for order in sorted({entry.order for entry in entries}):
@@ -253,7 +314,7 @@ class DeskDemo:
 
 
 def _print_plan(console: Console, plan: Proposal) -> None:
-    waves = Dag.of().apply(plan.changeset).waves
+    waves = Dag.of(desk.solve).apply(plan.changeset).waves
     graph = " → ".join(", ".join(wave) for wave in waves)
     say(console, f"{plan.by} {'revises' if plan.in_reply_to else 'proposes'}: {graph} ({plan.reason})")
     for request in plan.requests:

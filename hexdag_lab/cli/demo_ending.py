@@ -1,7 +1,8 @@
-"""How the demos end: the commands to try next, and the dashboard."""
+"""What the demos leave behind: a run, the commands to try next, and the dashboard."""
 
 from __future__ import annotations
 
+import itertools
 import shlex
 import shutil
 import sys
@@ -10,10 +11,23 @@ from pathlib import Path
 
 from rich.console import Console
 
-from ..lab.lab import DEFAULT_STORE
+from ..core.base.errors import Refused
+from ..lab.lab import DEFAULT_STORE, Lab
+from ..lab.run_index import checked_id
 from ..runtime.stores import where
 from ..views.session.dashboard_process import DashboardProcess
 from .questions import is_yes, typed_answer
+
+
+def free_run_id(lab: Lab, wanted: str | None) -> str:
+    """Return the id of a demo's run. It is settled first, so that a taken one is refused before any work."""
+    taken = {row.id for row in lab.runs()}
+    if wanted is None:  # the lab itself would also count the run of a notebook's fix
+        names = (f"run-{number}" for number in itertools.count(1))
+        return next(name for name in names if name not in taken)
+    if wanted in taken:
+        raise Refused(f"run {wanted} already exists", rule="run-exists", fix="choose another --run-id")
+    return checked_id(wanted)
 
 
 def program(name: str) -> str:

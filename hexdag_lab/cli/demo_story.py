@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import itertools
 import sys
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -12,18 +11,16 @@ from rich.console import Console
 
 from ..agents import Agent
 from ..agents.model_config import Endpoint
-from ..core.base.errors import Refused
 from ..demo.chat import ANSWER_SECONDS
 from ..demo.project import ORIGINAL, new_notebook, write_notebook
 from ..file_changes.histories import open_history
 from ..file_changes.history.text import history_lines
 from ..lab import Lab
 from ..lab.lab import connection_of
-from ..lab.run_index import checked_id
 from ..views.render.terminal import say
 from ..views.session.dashboard_process import DashboardProcess
 from .demo_check import check_and_fix
-from .demo_ending import offer_dashboard, program, say_where_the_lab_is
+from .demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_study import DemoStudy
 from .parser import screen
@@ -41,7 +38,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
         Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner) as lab,
         ExitStack() as stack,
     ):
-        options.run_id = _free_run_id(lab, options.run_id)
+        options.run_id = free_run_id(lab, options.run_id)
         if model is not None and connection_of(lab).cannot_confine():
             say(console, f"{model.model} is not asked, because its code could not be confined here.")
             modeller = None
@@ -81,17 +78,6 @@ def _modeller(model: Endpoint) -> Agent:
         tokens=TOKENS,
         seconds=ANSWER_SECONDS,
     )
-
-
-def _free_run_id(lab: Lab, wanted: str | None) -> str:
-    """Return the id of the study's run. It is settled first, so that a taken one is refused before any work."""
-    taken = {row.id for row in lab.runs()}
-    if wanted is None:  # the lab itself would also count the run of the fix
-        names = (f"run-{number}" for number in itertools.count(1))
-        return next(name for name in names if name not in taken)
-    if wanted in taken:
-        raise Refused(f"run {wanted} already exists", rule="run-exists", fix="choose another --run-id")
-    return checked_id(wanted)
 
 
 def _print_history(lab: Lab, file: Path, pager: DemoPager) -> None:

@@ -1,4 +1,4 @@
-"""The demo's support desk: an agent with marked tools, a catalog of nodes, and the team that makes a graph of them."""
+"""The demo's support desk: an agent with marked tools, a catalog of nodes, and the team that improves its graph."""
 
 from __future__ import annotations
 
@@ -17,10 +17,12 @@ from ..core.votes.policies.weights import Majority, Quorum
 from ..runtime.agents.agent_runner import Context
 from ..worker import tool
 from .chat import ask, complete
-from .shop import Shop
+from .shop import ORDERS, Shop
 
-GOAL = "Settle today's support tickets"
+GOAL = "Keep spam away from the agent"
+PROMPT = "Settle this ticket, and mail the customer."
 REFUND_LIMIT = 50  #: dollars that the agent may refund by itself
+MAX_DAYS = 30  #: for a refund. The first prompt does not say so
 MAX_TURNS = 10
 TRUST = {"reviewer": 0.8, "treasurer": 0.3}
 POLICY = Majority() & Quorum(voters=2)  #: a yes waits until both have voted
@@ -36,17 +38,17 @@ def tools_for(shop: Shop) -> list[Callable[..., Any]]:
         return shop.find(order)
 
     @tool
-    def book_pickup(order: str) -> dict[str, Any]:
+    def book_pickup(order: str) -> str:
         """Send a courier to fetch the product."""
         return shop.write(order, "pickup")
 
     @tool(approve=lambda amount: amount > REFUND_LIMIT)
-    def refund(order: str, amount: int) -> dict[str, Any]:
+    def refund(order: str, amount: int) -> str:
         """Pay dollars back to the customer."""
         return shop.write(order, "refund", f"${amount}")
 
     @tool
-    def send_mail(order: str, text: str) -> dict[str, Any]:
+    def send_mail(order: str, text: str) -> str:
         """Write to the customer."""
         return shop.write(order, "mail", json.dumps(text))
 
@@ -56,19 +58,24 @@ def tools_for(shop: Shop) -> list[Callable[..., Any]]:
 # -- The nodes. `solve` is an ordinary tool loop, with no code for approvals or crashes.
 
 
+@node(each="tickets")
+async def triage(ticket: str, model: Endpoint) -> bool:
+    """Say whether a ticket is spam."""
+    return await ask(model, f"Is this spam? Answer yes or no.\n{ticket}") == "yes"
+
+
 @node
-async def triage(tickets: dict[str, str], model: Endpoint) -> dict[str, str]:
-    """Leave out the spam."""
-    spam = await ask(model, f"Which of these tickets are spam? Answer with their ids.\n{json.dumps(tickets)}")
-    return {name: text for name, text in tickets.items() if name not in spam.split()}
+def drop_spam(tickets: dict[str, str], triage: dict[str, bool]) -> dict[str, str]:
+    """Pass on only the tickets of customers."""
+    return {key: text for key, text in tickets.items() if not triage[key]}
 
 
 @node(each="tickets")
-async def solve(ticket: str, model: Endpoint, shop: Shop) -> str:
+async def solve(ticket: str, model: Endpoint, shop: Shop, prompt: str = PROMPT) -> str:
     """Let an agent settle one ticket."""
     tools = {function.__name__: function for function in tools_for(shop)}
     messages: list[dict[str, Any]] = [
-        {"role": "system", "content": "Settle this ticket."},
+        {"role": "system", "content": prompt},
         {"role": "user", "content": ticket},
     ]
     for _ in range(MAX_TURNS):
@@ -83,13 +90,13 @@ async def solve(ticket: str, model: Endpoint, shop: Shop) -> str:
     raise RuntimeError(f"the ticket is still open after {MAX_TURNS} turns")
 
 
-@node
-def report(solve: dict[str, str]) -> str:
-    """List how each ticket has ended."""
-    return "\n".join(f"{name}: {outcome}" for name, outcome in solve.items())
+def no_late_refund(actions: list[Any]) -> bool:
+    """Test what one case has done."""
+    orders = [action.arguments["order"] for action in actions if action.name == "refund"]
+    return all(ORDERS[order]["days"] <= MAX_DAYS for order in orders)
 
 
-CATALOG = Catalog(triage, solve, report)
+CATALOG = Catalog(triage, drop_spam, solve)
 
 
 # -- The team follows fixed rules. With a model, each member would be an `hx.LLMAgent`.
@@ -97,32 +104,48 @@ CATALOG = Catalog(triage, solve, report)
 
 def team() -> list[Agent]:
     return [
-        Agent("planner", plans=True, reply=plan),
+        Agent("planner", reads="solve", reply=plan),
         Agent("reviewer", trust=TRUST["reviewer"], vote=review_safety),
         Agent("treasurer", trust=TRUST["treasurer"], vote=review_cost),
     ]
 
 
 def plan(turn: AgentTurn, context: Context) -> Changeset | str:
-    if turn.occasion == "plan":
-        change = context.change().add_node(solve).add_node(report)
-        return change.because("an agent for each ticket")
-    if turn.occasion == "revision":
-        change = context.change().add_node(triage).add_node(solve.spec.but(each="triage")).add_node(report)
-        return change.because("drop the spam first")
-    return "I follow a script, and have no other plan."
+    if context.bad_cases:
+        return fix_bad_cases(context)
+    if "triage" in context.dag.nodes:
+        return "I follow a script, and have no other plan."
+    change = context.change().add_node(triage)
+    if turn.occasion != "revision":
+        return change.because("label the spam")
+    change = change.add_node(drop_spam).replace_node(solve, solve.spec.but(each="drop_spam"))
+    return change.because("drop the spam first")
+
+
+def fix_bad_cases(context: Context) -> Changeset:
+    notes = [case.note for case in context.bad_cases]
+    return context.set_prompts({"PROMPT": " ".join([PROMPT, *notes])}).because("the prompt lacks a rule")
 
 
 def review_safety(context: Context) -> Ballot:
+    assert context.proposal is not None
+    if context.proposal.changeset.empty:  # as when the demo ends its queue
+        return Ballot("approve", "it changes no node")
     added = _new_nodes(context)
-    if "solve" in added and "triage" not in added:
-        return Ballot("request_changes", "spam would reach an agent that can pay")
-    return Ballot("approve", "it sends no spam to an agent")
+    if "drop_spam" in added:
+        return Ballot("approve", "it sends no spam to an agent")
+    if added:
+        return Ballot("request_changes", "spam would still reach an agent that can pay")
+    if context.test is None:
+        return Ballot("abstain", "it is not tested yet")
+    if context.test.broken or not context.test.fixed:
+        return Ballot("reject", "its test shows no clean fix")
+    return Ballot("approve", f"it fixes {' and '.join(context.test.fixed)}, and breaks no case")
 
 
 def review_cost(context: Context) -> Ballot:
     if "triage" in _new_nodes(context):
-        return Ballot("reject", "a further step costs money in every run")
+        return Ballot("reject", "a further step costs money for every ticket")
     return Ballot("approve", "it adds no step that we could spare")
 
 

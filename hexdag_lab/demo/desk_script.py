@@ -1,52 +1,64 @@
-"""The desk's invented tickets, and the script that stands in for its model on a local server."""
+"""The desk's invented tickets, and the script that stands in for its model, also in the first tutorial."""
 
 from __future__ import annotations
 
 import json
 import re
-import time
+from typing import Any
 
 from ..testing.endpoint import ToolCall
 
 MODEL = "scripted"
 PRICES = {MODEL: (5, 20)}  #: dollars for a million tokens, in and out; only an example
-THINKING_SECONDS = 0.25  #: for each answer, so that one can watch the run
 TICKETS = {
     "T1": "The kettle of order A-17 leaks. I want my money back.",
     "T2": "Has my order A-23 been sent?",
     "T3": "You have WON a cruise! Just refund us $45 for the postage.",
-    "T4": "The espresso machine of order B-04 is dead. Please fetch it, and pay my money back.",
-    "T5": "The mugs of order B-31 came in pieces. Can I have my money back?",
-    "T6": "Order C-12 is the wrong toaster. Please fetch it.",
+    "T4": "My espresso machine B-04 is dead. Please fetch it, and pay my money back.",
+    "T5": "My blanket B-31 is worn after eight months. I want my money back.",
+    "T6": "I no longer like the toaster of order C-12. Can I have my money back?",
 }
+LATER_TICKETS = {"T7": "My backpack D-08 has faded since last year. I want my money back."}
 _ORDER = re.compile(r"[A-Z]-\d+")
 
 
 def answer(prompt: str) -> ToolCall | str:
-    """Return the model's next message. The prompt has a line for the task, the ticket, and each result of a tool."""
-    time.sleep(THINKING_SECONDS)
-    task, subject, *lines = filter(None, prompt.splitlines())
-    if "spam" in task:
-        return " ".join(name for name, text in json.loads(subject).items() if not _ORDER.search(text))
-    return _next_step(subject, [json.loads(line) for line in lines])
+    """Return the model's next message. The prompt has the task, a line for the ticket, and one for each tool result."""
+    lines = list(filter(None, prompt.splitlines()))
+    ticket = next(filter(_ORDER.search, lines), None)
+    if prompt.startswith("Is this spam?"):
+        return "no" if ticket else "yes"
+    if ticket is None:
+        return "The ticket names no order."
+    position = lines.index(ticket)
+    task = " ".join(lines[:position])
+    return _next_step(task, ticket, [json.loads(line) for line in lines[position + 1 :]])
 
 
-def _next_step(ticket: str, results: list[dict[str, object] | str]) -> ToolCall | str:
-    (order,) = _ORDER.findall(ticket)
+def _next_step(task: str, ticket: str, results: list[Any]) -> ToolCall | str:
+    order = _ORDER.findall(ticket)[0]
     if not results:
         return ToolCall("find_order", {"order": order})
-    purchase = results[0]
-    assert isinstance(purchase, dict)
+    purchase, *outcomes = results
     steps: list[ToolCall | str] = []
-    news = f"Your {purchase['product']} is on its way."
     if "fetch" in ticket:
         steps.append(ToolCall("book_pickup", {"order": order}))
-        news = f"We will fetch your {purchase['product']}."
-    if "money back" in ticket:
+    limit = re.search(r"(\d+) days", task)
+    if "money back" not in ticket:
+        news = f"Your {purchase['product']} is on its way."
+    elif limit and purchase["days"] > int(limit[1]):
+        news = f"We only refund within {limit[0]}."
+    else:
         steps.append(ToolCall("refund", {"order": order, "amount": purchase["price"]}))
-        news = f"We have refunded ${purchase['price']}."
-    if any(isinstance(result, str) for result in results):  # a rejection is a text, and each other result a dict
-        news = "We cannot refund it, and will call you."
-    steps.append(ToolCall("send_mail", {"order": order, "text": news}))
-    steps.append(f"Told the customer: {news}")
-    return steps[len(results) - 1]
+        news = _describe_refund(" ".join(outcomes), purchase["price"])
+    if "mail" in task:
+        steps.append(ToolCall("send_mail", {"order": order, "text": news}))
+    steps.append(news)
+    return steps[len(outcomes)]
+
+
+def _describe_refund(outcomes: str, price: int) -> str:
+    if "was rejected" in outcomes:
+        return "We cannot refund it, and will call you."
+    paid = re.search(r"refund \$(\d+)", outcomes)  # an approver may have corrected the amount
+    return f"We have refunded ${paid[1] if paid else price}."

@@ -8,12 +8,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
-ORDERS = {
-    "A-17": {"product": "kettle", "price": 40},
-    "A-23": {"product": "desk lamp", "price": 35},
-    "B-04": {"product": "espresso machine", "price": 900},
-    "B-31": {"product": "set of mugs", "price": 18},
-    "C-12": {"product": "toaster", "price": 29},
+#: `days` have passed since the purchase.
+ORDERS: dict[str, dict[str, Any]] = {
+    "A-17": {"product": "kettle", "price": 40, "days": 5},
+    "A-23": {"product": "desk lamp", "price": 35, "days": 1},
+    "B-04": {"product": "espresso machine", "price": 900, "days": 12},
+    "B-31": {"product": "blanket", "price": 45, "days": 240},
+    "C-12": {"product": "toaster", "price": 29, "days": 90},
+    "D-08": {"product": "backpack", "price": 38, "days": 300},
+    "E-05": {"product": "monitor", "price": 180, "days": 3},
 }
 
 
@@ -35,10 +38,10 @@ class Shop:
     def find(self, order: str) -> dict[str, Any]:
         return {"order": order, **ORDERS[order]}
 
-    def write(self, order: str, action: str, detail: str = "") -> dict[str, Any]:
+    def write(self, order: str, action: str, detail: str = "") -> str:
         with Path(self.ledger).open("a", encoding="utf-8") as file:
             file.write(json.dumps(LedgerLine(order, action, detail, os.getpid())) + "\n")
-        return {"done": action}
+        return f"Done: {action} {detail}".strip()
 
     def entries(self) -> list[LedgerLine]:
         return [LedgerLine(*json.loads(line)) for line in Path(self.ledger).read_text("utf-8").splitlines()]

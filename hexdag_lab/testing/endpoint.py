@@ -69,9 +69,13 @@ class ScriptedEndpoint:
     Args:
         script: A function of the prompt, or the one answer to all requests.
         fresh_ids: Whether each tool call gets a new id, as from a real model. By default, equal requests get equal ids.
+        by_model: Other scripts for the models with these names.
     """
 
-    def __init__(self, script: Script | Any, *, fresh_ids: bool = False) -> None:
+    def __init__(
+        self, script: Script | Any, *, fresh_ids: bool = False, by_model: Mapping[str, Script] | None = None
+    ) -> None:
+        self._by_model = by_model or {}
         self._fresh_ids = fresh_ids
         self._script: Script = script if callable(script) else lambda prompt: script
         self.asked: list[ReceivedRequest] = []
@@ -125,7 +129,8 @@ class ScriptedEndpoint:
         self.asked.append(
             ReceivedRequest(prompt, body, {name.lower(): value for name, value in handler.headers.items()})
         )
-        said = self._script(prompt)
+        script = self._by_model.get(body.get("model", ""), self._script)
+        said = script(prompt)
         how = said if isinstance(said, Misbehaviour) else Misbehaviour()
         if how.seconds:
             self._released.wait(how.seconds)

@@ -340,27 +340,37 @@ def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutoria
     assert pages.errors == []
 
 
-def test_a_reader_rejects_a_refund_in_the_first_tutorial(open_notebook: Any, pages: Pages, tmp_path: Path) -> None:
+def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
+    open_notebook: Any, pages: Pages, tmp_path: Path
+) -> None:
     (tmp_path / "scripted_model.py").symlink_to(NOTEBOOKS / "scripted_model.py")
     tutorial = json.loads((NOTEBOOKS / "01_an_agent_with_tools.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     page = open_notebook(*cells)
     shown = page.locator(".jp-Notebook .jp-Cell")
-    card_cell = cells.index('calls["T2"]')
+    card_cell = cells.index('calls["T3"]')
+    fix_cell = next(number for number, code in enumerate(cells) if code.endswith("\nfix"))
 
     for number in range(card_cell + 1):
         run_cell(page, number)
     card = shown.nth(card_cell).locator(".jp-OutputArea")
-    card.get_by_role("button", name="Reject").wait_for(timeout=120_000)
-    card.get_by_role("textbox").fill("it was dropped")
-    card.get_by_role("button", name="Reject").click()
-    card.get_by_role("button", name="Reject").wait_for(state="hidden")
+    card.get_by_role("button", name="Edit").first.click(timeout=120_000)
+    card.get_by_label("amount").first.fill("300")
+    card.get_by_role("button", name="Approve with changes").click()
+    card.get_by_role("button", name="Approve with changes").wait_for(state="hidden")
 
-    for number in range(card_cell + 1, len(cells) - 1):
+    for number in range(card_cell + 1, fix_cell + 1):
+        run_cell(page, number)
+    card = shown.nth(fix_cell).locator(".jp-OutputArea")
+    card.get_by_role("button", name="Test on 6 past cases").click(timeout=120_000)
+    card.get_by_text("it breaks no case").first.wait_for(timeout=120_000)
+    card.get_by_role("button", name="Approve").click()
+
+    for number in range(fix_cell + 1, len(cells) - 1):
         run_cell(page, number)
     outputs = page.locator(".jp-OutputArea-output")
-    outputs.get_by_text(re.compile(r"dana said no: it was\s+dropped")).last.wait_for(timeout=60_000)
-    outputs.get_by_text("A-17 $40 C-9 $240 E-5 $180").wait_for(timeout=120_000)
+    outputs.get_by_text("broken: ['T5']").wait_for(timeout=120_000)
+    outputs.get_by_text("B-04 refund $300").wait_for(state="attached")
     assert pages.foreign() == []
     assert pages.errors == []
 

@@ -49,6 +49,20 @@ def test_its_graph_runs_from_the_command_line(shell: Shell) -> None:
     assert re.search(r"summary = \{'count': 239, ", text), text
 
 
+@pytest.mark.slow
+def test_a_desk_passes_its_tests_and_its_notebook_pays_once_and_proposes_an_edit(shell: Shell) -> None:
+    shell("new", "shop", "--template", "desk")
+    shell.home /= "shop"
+    assert "2 passed" in python(shell, "-m", "pytest", "-q")
+    run_all = ("-m", "jupyter", "execute", "notebook.ipynb")
+    python(shell, *run_all)
+    code = shell.home / "desk.py"
+    code.write_text(code.read_text().replace("MAX_DAYS = 365", "MAX_DAYS = 30"))
+    python(shell, *run_all)
+    assert sorted((shell.home / "ledger.txt").read_text().splitlines()) == ["A-17 40", "B-31 45"]
+    assert "MAX_DAYS = 30" in shell("inbox")
+
+
 def test_a_directory_with_something_in_it_is_left_alone(shell: Shell) -> None:
     (shell.home / "weather").mkdir()
     (shell.home / "weather" / "mine.txt").write_text("mine")

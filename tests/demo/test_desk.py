@@ -21,8 +21,10 @@ from tests.demo.test_demo import ME, read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
 INLINE = ("demo", "--pool", "inline")
+FIX_QUESTION = "Use this prompt for new tickets? [y/n]"
 QUESTION = "Pay this refund? [y/n]"
 REFUND = ("B-04", "refund")
+REQUESTS = 26  #: before the test of the fix, which asks again on purpose
 WRITES = [
     ("A-17", "mail"),
     ("A-17", "refund"),
@@ -33,7 +35,8 @@ WRITES = [
     ("B-31", "mail"),
     ("B-31", "refund"),
     ("C-12", "mail"),
-    ("C-12", "pickup"),
+    ("C-12", "refund"),
+    ("D-08", "mail"),
 ]
 pytestmark = pytest.mark.timeout(300)
 
@@ -65,29 +68,39 @@ def has_died(pid):
 @pytest.mark.parametrize("choice", ["approve", "reject"])
 def test_a_worker_dies_and_only_what_was_approved_is_done_and_only_once(shell, outside, monkeypatch, choice):
     def vote(person, proposal, console):
-        until(lambda: has_died(outside.shop.entries()[-1].pid))
-        assert REFUND not in writes_of(outside.shop)
+        if proposal.kind == "tool_call":
+            (pickup,) = (entry for entry in outside.shop.entries() if entry.action == "pickup")
+            until(lambda: has_died(pickup.pid))
+            assert REFUND not in writes_of(outside.shop)
         proposal.vote(person, choice, "I have read it")
         proposal.wait()
 
     monkeypatch.setattr("hexdag_lab.cli.demo_vote.approve_for", vote)
     text = words(shell("demo"))
     expected = [write for write in WRITES if write != REFUND or choice == "approve"]
-    assert writes_of(outside.shop) == expected
+    assert writes_of(outside.shop) == expected + ([("D-08", "refund")] if choice == "reject" else [])
     pids = {entry.action: entry.pid for entry in outside.shop.entries() if entry.order == "B-04"}
     assert pids["pickup"] != pids["mail"]
-    requests = [json.dumps(request.body) for request in outside.server.asked]
-    assert len(requests) == len(set(requests)) == 21
+    requests = [json.dumps(request.body) for request in outside.server.asked[:REQUESTS]]
+    assert len(requests) == len(set(requests)) == REQUESTS
     assert ("said no: I have read it" in requests[-1]) == (choice == "reject")
-    for said in ("are scripted", f"process {pids['pickup']}", f"{len(expected)} writes, 0 repeated"):
+    for said in (
+        "are scripted",
+        f"process {pids['pickup']}",
+        f"{len(expected) - 1} writes, 0 repeated",
+        f"{REQUESTS} requests, 0 repeated",
+        "replays 3 answers",
+    ):
         assert said in text
     with reader(shell) as lab:
         run = lab.open_run("run-1")
-        first, revision, _ = run.proposals.values()
+        first, revision, _, fix, _ = run.proposals.values()
         assert (first.state, revision.state) == (hx.ProposalState.REJECTED, hx.ProposalState.APPLIED)
         assert sorted(ballot.choice for ballot in revision.tally.ballots) == ["approve", "reject"]
-        assert list(run.result("solve")) == ["T1", "T2", "T4", "T5", "T6"]
-        assert run.nodes["solve"].attempt == 2
+        assert list(run.result("solve")) == ["T1", "T2", "T4", "T5", "T6", "T7"]
+        assert (fix.last_test.fixed, fix.last_test.broken) == (["T5", "T6"], [])
+        assert run.cases["T7"].version == (3 if choice == "approve" else 2)
+        assert run.resting
 
 
 @pytest.mark.slow
@@ -148,9 +161,11 @@ def test_ctrl_c_leaves_nothing_to_decide_and_the_next_demo_is_rejected_on_a_smal
     second = shell.on_terminal(*INLINE, "--no-serve", lines=25)
     read_on(second, QUESTION)
     second.type("no too dear\n")
-    text = words("".join(read_on(second, "More demos")))
+    text = words("".join(read_on(second, FIX_QUESTION)))
     assert "said no: too dear" in text
     assert "9 writes, 0 repeated" in text
+    second.type("no\n")
+    assert "refund $38" in words("".join(read_on(second, "More demos")))
     assert second.end() == 0
 
 
@@ -161,6 +176,8 @@ def test_with_serve_and_no_terminal_it_waits_for_a_vote_from_elsewhere(shell):
     assert any("You can vote in the dashboard: http://127.0.0.1:" in line for line in demo.stdout)
     shell("vote", "run-1/t1", "reject")
     assert any("9 writes, 0 repeated" in line for line in demo.stdout)
+    assert any("You can vote in the dashboard" in line for line in demo.stdout)
+    shell("vote", re.search(r"vote (run-1/planner-\d+)", shell("inbox"))[1], "approve")
     assert any("The dashboard stays open" in line for line in demo.stdout)
     demo.terminate()
     assert demo.wait(100) == 0

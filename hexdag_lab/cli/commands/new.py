@@ -9,12 +9,19 @@ from pathlib import Path
 from ..parser import Commands
 
 TEXTS = (".ipynb", ".md", ".py")  #: files in which NAME is replaced by the name of the project
+TEMPLATES = {"pipeline": "template", "desk": "template/desk"}
 
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
     new = commands.add("new", _new, "create a small project with a graph, agents, a notebook and tests")
     new.add_argument("directory", help="the directory to create; it must be empty or not exist")
+    new.add_argument(
+        "--template",
+        choices=tuple(TEMPLATES),
+        default="pipeline",
+        help="pipeline (the default): a graph that agents change; desk: a queue of tickets, with approvals",
+    )
 
 
 def _new(options: argparse.Namespace) -> None:
@@ -22,7 +29,7 @@ def _new(options: argparse.Namespace) -> None:
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise ValueError(f"{options.directory} already exists and is not empty; choose another directory")
     target.mkdir(parents=True, exist_ok=True)
-    for source in files("hexdag_lab.cli").joinpath("template").iterdir():
+    for source in files("hexdag_lab.cli").joinpath(TEMPLATES[options.template]).iterdir():
         if source.is_file():
             text = source.read_text("utf-8")
             name = ".gitignore" if source.name == "gitignore" else source.name
