@@ -16,14 +16,14 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-import httpx
 from IPython.core.interactiveshell import InteractiveShell
 from nbformat import v4
 from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
+from docs import scene_cells
 from hexdag_lab.demo.project import new_notebook
-from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
 from tests.docs import readme_picture
 
@@ -121,6 +121,7 @@ def main() -> None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
     scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research, "approval": shoot_approval}
+    scenes |= {"planner": shoot_planner, "queue": shoot_queue}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -182,24 +183,62 @@ def run_all(page: Page) -> None:
     page.locator(".lm-Menu").get_by_text("Run All Cells", exact=True).click()
 
 
+@contextmanager
+def scripted_model(script: Script) -> Iterator[None]:
+    with (
+        ScriptedEndpoint(script) as endpoint,
+        patch.dict(os.environ, OPENAI_BASE_URL=endpoint.url, OPENAI_API_KEY="none"),
+    ):
+        yield
+
+
+def run_cell(cell: str) -> dict[str, Any]:
+    """Run code as a notebook would, so that screens give a notebook's advice. Return its variables."""
+    shell = InteractiveShell.instance()
+    shell.run_cell(cell, store_history=True).raise_error()
+    return dict(shell.user_ns)
+
+
+@contextmanager
+def dashboard(cell: str) -> Iterator[str]:
+    """Serve the lab that a cell opens, and yield the owner's address."""
+    with run_cell(cell)["lab"] as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        yield f"{serving.address}?token=t"
+
+
 def shoot_research(browser: Browser) -> None:
     """The README's picture, while the scout's proposal waits for Dana. The answers are scripted."""
-
-    def run_cell() -> hx.Lab:
-        shell = InteractiveShell.instance()
-        shell.run_cell(readme_picture.CELL, store_history=True).raise_error()
-        return shell.user_ns["lab"]
-
-    with (
-        ScriptedEndpoint(readme_picture.answer) as endpoint,
-        patch.dict(os.environ, OPENAI_BASE_URL=endpoint.url, OPENAI_API_KEY="none", LOGNAME="dana"),
-        run_cell() as lab,
-        closing(Serving(lab, {"t": "dana"})) as serving,
-    ):
-        page = open_page(browser, f"{serving.address}?token=t&page=Run", width=1360, height=600)
+    of_demo = new_notebook().resolve()
+    notebook = of_demo.rename(of_demo.with_name("research.ipynb"))
+    content = v4.reads(notebook.read_text("utf-8"))
+    content.cells = [v4.new_code_cell(cell) for cell in readme_picture.CELL.strip().rsplit("\n\n", 1)]
+    notebook.write_text(v4.writes(content), "utf-8")
+    with scripted_model(readme_picture.answer), jupyterlab(browser, notebook) as page:
         page.get_by_text("it reads all eight answers again").first.wait_for()
         page.get_by_text("would mislead the reader").first.wait_for()
+        fit_window_to_cell(page, "header.top")
+        page.locator("main.run").evaluate("view => view.scrollBy(0, 8)")  # or the buttons cover half a line
         shoot(page, "research")
+
+
+def shoot_planner(browser: Browser) -> None:
+    """A planner has revised its graph after a review, and the plan waits for Dana."""
+    with dashboard(scene_cells.PLANNER) as address:
+        page = open_page(browser, f"{address}&page=Run&run=report", width=1360, height=1000)
+        page.get_by_role("button", name="Approve").wait_for()
+        shoot(page, "planner")
+
+
+def shoot_queue(browser: Browser) -> None:
+    """A desk with a refund that waits, and then the test of a new prompt. The answers are scripted."""
+    with scripted_model(scene_cells.settle_ticket), dashboard(scene_cells.DESK) as address:
+        page = open_page(browser, f"{address}&page=Run&run=desk", height=790)
+        page.locator(".item-grid tbody tr").first.wait_for()
+        shoot(page, "queue")
+        change = run_cell(scene_cells.DESK_FIX)["change"]
+        page = open_page(browser, f"{address}&page=Review&proposal={change.id}", height=920)
+        page.get_by_role("button", name="Read them").first.wait_for()
+        shoot(page, "tested")
 
 
 def shoot_check(browser: Browser) -> None:
@@ -270,41 +309,11 @@ def shoot_one_cell(browser: Browser) -> None:
 
 def shoot_calls(browser: Browser) -> None:
     """Dana opens the item that has failed, and reads what the model has answered. Its answers are scripted."""
-
-    def ask(url: str, task: str, text: str) -> str:
-        messages = [{"role": "system", "content": task}, {"role": "user", "content": text}]
-        body = {"model": "scripted", "max_tokens": 100, "messages": messages}
-        return str(httpx.post(f"{url}/chat/completions", json=body).json()["choices"][0]["message"]["content"])
-
-    def papers() -> list[str]:
-        return [f"Paper {number}. We compare rules of voting among agents that err alike." for number in range(50)]
-
-    def plan(url: str) -> str:
-        return ask(url, "Plan a study, as one question.", "Voting")
-
-    @hx.node(each="papers")
-    def read(paper: str, plan: str, url: str) -> float:
-        return float(ask(url, f"Rate the paper's relevance, from 0 to 1, to this question: {plan}", paper))
-
-    def report(read: list[float]) -> float:
-        return max(read)
-
-    def answer(prompt: str) -> str:
-        if "Plan a study" in prompt:
-            return "When do weighted votes beat a plain majority?"
-        return "It is highly relevant, about 0.9." if "Paper 17." in prompt else "0.8"
-
-    with (
-        ScriptedEndpoint(answer) as endpoint,
-        hx.Lab(pool="inline", store="memory://", owner="dana", models=hx.Models(prices={"scripted": (15, 75)})) as lab,
-        closing(Serving(lab, {"t": "dana"})) as serving,
-    ):
-        lab.start(hx.Dag.of(papers, plan, read, report), {"url": endpoint.url}, "research", budget=2)
-        page = open_page(browser, f"{serving.address}?token=t&page=Run&run=research", height=720)
+    with scripted_model(scene_cells.rate_paper), dashboard(scene_cells.PAPERS) as address:
+        page = open_page(browser, f"{address}&page=Run&run=research", height=750)
         press(page, "✕ read")
         page.get_by_role("table", name="Items of read").locator("tbody tr").first.click()
         page.get_by_role("region", name="Conversation").wait_for()
-        page.locator(".failure pre").evaluate("trace => trace.remove()")  # it has the path of this file
         shoot(page, "calls")
 
 
@@ -331,9 +340,9 @@ def shoot_approval(browser: Browser) -> None:
         shoot(page, "approval")
 
 
-def fit_window_to_cell(page: Page) -> None:
+def fit_window_to_cell(page: Page, content: str = ".study-cell") -> None:
     hidden = sum(page.locator(".reading").evaluate_all("all => all.map(one => one.scrollHeight - one.clientHeight)"))
-    cell = page.locator(".jp-Cell", has=page.locator(".study-cell"))
+    cell = page.locator(".jp-Cell", has=page.locator(content))
     height = cell.evaluate("cell => cell.offsetHeight") + hidden
     page.set_viewport_size({"width": 1280, "height": height + BARS})
     page.wait_for_timeout(1000)
