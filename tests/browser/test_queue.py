@@ -132,3 +132,12 @@ def test_the_keys_that_rate_do_not_reach_jupyterlab(open_notebook):
     page.keyboard.press("Escape")
     expect(page.locator(".item-grid tbody tr")).to_contain_text(["add a box", "✓ good", "✕ bad"])
     expect(page.locator(".jp-Cell")).to_have_count(cells)
+
+
+@pytest.mark.slow
+def test_a_tall_window_shows_more_cases_above_a_decision(lab, desk, pages):
+    desk.add(dict.fromkeys(range(40), "thanks"), done=True)
+    with closing(Serving(lab, {"t": "dana"})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Run", viewport={"width": 1400, "height": 1300})
+        expect(page.locator(".item-grid tbody tr").nth(17)).to_be_in_viewport(timeout=90_000)
+        expect(page.get_by_role("button", name="Approve").first).to_be_in_viewport()
