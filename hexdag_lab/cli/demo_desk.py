@@ -6,6 +6,7 @@ import argparse
 import json
 import sys
 import tempfile
+import warnings
 from collections.abc import Hashable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
@@ -57,6 +58,7 @@ def run_demo(options: argparse.Namespace) -> None:
     asks = sys.stdin.isatty() and console.is_terminal and not options.yes
     pager = DemoPager(console, waits=asks)
     options.continues = "start the demo again for a new run"  # its server and its shop end with this process
+    warnings.filterwarnings("ignore", "solve repeats a call")  # each demo has a shop of its own
     with ExitStack() as stack:
         server = stack.enter_context(ScriptedEndpoint(desk_script.answer))
         shop = _open_shop(stack)

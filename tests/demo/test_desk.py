@@ -110,13 +110,14 @@ def test_the_count_at_the_end_shows_a_write_that_was_repeated(shell, outside):
 
 
 @pytest.mark.slow
-def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell):
+def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell, recwarn):
     for arguments in ((), ("--run-id", "show", "--owner", "dana", "--yes")):
         text = shell(*INLINE, *arguments)
         assert "leaves this step out" in text
         assert "approves for you" in text
         assert "10 writes, 0 repeated" in text
     assert "That was an earlier demo" in text
+    assert not any("repeats" in str(warning.message) for warning in recwarn)
     assert "Its lab stays in the folder .hexdag" in text
     with reader(shell) as lab:
         assert [step.approved_by for step in lab.open_run("show").actions if step.approved_by] == [("dana",)]
