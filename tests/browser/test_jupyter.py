@@ -363,7 +363,7 @@ def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
         run_cell(page, number)
     card = shown.nth(fix_cell).locator(".jp-OutputArea")
     card.get_by_role("button", name="Test on 6 past cases").click(timeout=120_000)
-    card.get_by_text("it breaks no case").first.wait_for(timeout=120_000)
+    card.get_by_text("Fixes 1 rated case").first.wait_for(timeout=120_000)
     card.get_by_role("button", name="Approve").click()
 
     for number in range(fix_cell + 1, len(cells) - 1):
