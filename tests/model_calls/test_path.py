@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.speedups import in_bulk
 from tests.model_calls.billing import MODELS, ask
 
 PACKAGE = Path(hx.__file__).parent
@@ -20,6 +21,7 @@ def maybe_ask(url: str, asks: bool, seconds: float = 0):
     return ask(url, "plan") if asks else "0"
 
 
+@in_bulk  # Python before 3.11.3 can crash if it collects garbage inside a profile function
 def functions_of_a_run(**inputs):
     seen = set()
 

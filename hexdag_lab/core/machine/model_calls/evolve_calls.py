@@ -81,7 +81,8 @@ def _count(state: RunState, entry: CallEntry, times: int) -> RunState:
     if entry.source.fence < 0:
         account = account._replace(outside_pass=account.outside_pass.plus(entry.receipt, times))
     state = _with_account(state, entry.source.account, account)
-    state = charge_item(state, entry.source, entry.receipt.cost, times)
+    if entry.source.item is not None:
+        state = charge_item(state, entry.source, entry.receipt.cost, times)
     return state._replace(ledger=state.ledger._replace(totals=state.ledger.totals.plus(entry.receipt, times)))
 
 

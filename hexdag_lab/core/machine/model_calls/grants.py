@@ -165,7 +165,10 @@ def _with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> 
 
 
 def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, is_lost: bool = False) -> None:
-    source, version = reservation.source, version_at(step.state, reservation.place)
+    source = reservation.source
+    version = step.state.version
+    if step.state.queue is not None:
+        version = version_at(step.state, reservation.place)
     step.emit(ev.ModelCalled, node=source.node, version=version, source=source, call=receipt, is_lost=is_lost)
 
 
@@ -187,7 +190,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if intent.agent and (stop := _stop_for_agent(state, intent)) is not None:
             grants.append(stop)
             continue
-        if (stop := stop_for_item(state, intent, reservation, step.at)) is not None:
+        if is_limited and (stop := stop_for_item(state, intent, reservation, step.at)) is not None:
             grants.append(stop)
             continue
         fitted = reservation if limit is None else _fit(state, intent, reservation, limit, step.at)
