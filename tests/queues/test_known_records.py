@@ -88,9 +88,15 @@ def test_equal_values_under_different_keys_are_new_cases(lab, book):
     assert len(lines(book)) == 3
 
 
-def test_a_source_with_longer_keys_repeats_no_case(lab, book):
-    poll(lab, book, {"R1": FIRST})
+def test_a_source_with_longer_keys_repeats_no_case_that_was_added_as_done(lab, book):
+    poll(lab, book, {"R1": FIRST}).add({"R1/1": FIRST}, done=True)
     poll(lab, book, {"R1/1": FIRST, "R1/2": SECOND})
+    assert lines(book) == ["refund R1 5", "refund R1/2 5"]
+
+
+def test_a_poll_skips_no_new_key_that_resembles_an_old_one(lab, book):
+    poll(lab, book, {"R1": FIRST})
+    poll(lab, book, {"R1/2": FIRST})
     assert lines(book) == ["refund R1 5", "refund R1/2 5"]
 
 

@@ -43,8 +43,6 @@ def take_cases(step: Step, m: ms.Succeeded) -> None:
         for batch in m.cases:
             queue = queue_of(step.state)
             cases = [replace(case, value=step.sign(case.value)) for case in batch if _is_news(queue, case)]
-            # A source that has put a further field into its keys still returns what was handled.
-            add_cases(step, filter(queue.under_shorter_key, cases), by=m.node, done=True)
             add_cases(step, cases, by=m.node)
 
 
