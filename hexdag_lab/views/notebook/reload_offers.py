@@ -63,7 +63,7 @@ def offers(cell: str, names: Mapping[str, Any], states: Mapping[str, RunState]) 
             if changed := _changed(state, value):
                 text, variable = f"{run}: the code of {', '.join(changed)} has changed", _variable_of(run, names)
                 if state.queue is not None:
-                    yield f"{text}; the queue stays on v{state.version}, and its cell with lab.queue proposes the edit"
+                    yield f"{text}; the queue stays on v{state.version} until you approve what lab.queue proposes"
                 else:
                     yield f"{text}; {variable}.reload({name}) proposes it, and running nodes finish first"
 
