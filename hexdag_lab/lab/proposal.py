@@ -39,6 +39,7 @@ from ..runtime.publish.feed import Feed
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
+from ..runtime.publish.trial_actions import trial_change_lines
 from ..worker.context import context as node_context
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
@@ -190,7 +191,9 @@ class ProposalHandle(ProposalView):
         earlier = stored_functions(self._connection.shipping)
         diff = reviewed_diff(state, proposal, earlier=earlier, prompts=prompts_of(state, proposal))
         lines = diff.text.removesuffix("\n").split("\n") if diff.text else []
-        return pull_request(state, proposal, lines, diff.unseen, self._viewer).around(lines)
+        view = RunView(state, self._connection.client.reader(self._run_id), self._viewer)
+        tried = list(trial_change_lines(view, self._id))
+        return pull_request(state, proposal, lines, diff.unseen, self._viewer, tried).around(lines)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))

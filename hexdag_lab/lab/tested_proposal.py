@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Generator
 from fractions import Fraction
 from numbers import Integral
@@ -16,8 +15,7 @@ from ..core.evidence.figures import HoldoutVerdict
 from ..core.machine.case_tests.results import summary_of, test_of
 from ..core.machine.explain.case_report import case_report, report_lines
 from ..core.machine.state import RunState
-from ..core.runs.action_diff import ActionChange
-from ..runtime.publish.item_frames import frame_of
+from ..runtime.publish.tested_cases import CasesResult
 from .connection.connection import Connection
 from .results import warn_user
 from .waiting import awaited, wait
@@ -128,12 +126,9 @@ class ProposalTest:
         The DataFrame has the columns of `Comparison.changed_actions`: item, tool, change, before and after.
         """
         summary = self._result()
-        rows = [(key, *change) for key, changes in summary.action_changes.items() for change in changes]
-        rows = json.loads(json.dumps(rows))  # a copy, with lists in place of the journal's tuples
-        heads = ("item", *ActionChange._fields)
         if summary.not_checked:
             warn_user(safe_line(f"not checked: {first_few(summary.not_checked, MAX_NAMED)}"), UserWarning)
-        return frame_of(range(len(rows)), {head: [row[at] for row in rows] for at, head in enumerate(heads)})
+        return CasesResult.of(summary).changed_actions()
 
     def wait(self, timeout: float | None = None) -> Self:
         """Wait for the end of the test, and return it. `await test` does the same.

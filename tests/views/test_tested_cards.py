@@ -9,7 +9,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
-from hexdag_lab.views.session.card_trials import offers_for, trial_lines
+from hexdag_lab.views.session.card_trials import CardTrials, offers_for, trial_lines
 from tests.model_calls.billing import ask
 from tests.queues.test_tested_proposals import answer_to, refund
 from tests.queues.test_tested_proposals import shop as shop
@@ -170,3 +170,31 @@ def test_a_tried_proposal_shows_its_changed_items_and_actions(claims, items, key
         assert [(row["key"], row["change"]) for row in trial["actions"][0]["rows"]] == [(key, "dropped")]
         assert [row["key"] for row in trial["items"][0]["rows"]] == [key]
         assert next(trial_lines(run.view, proposal.id, ME)) == f"settle: 1 of {count} act differently"
+
+
+@hx.tool
+def wire(amount):
+    return "sent"
+
+
+@pytest.mark.parametrize(("each", "claims"), [("claims", {"a": 10, "b": 80}), (None, 80)])
+def test_a_trial_shows_the_new_action_at_which_it_has_stopped(each, claims):
+    @hx.node(each=each)
+    def send(claims, most=50):
+        if claims <= most:
+            wire(claims)
+        return pay(1)
+
+    with hx.Lab(pool="inline", store="memory://", owner=ME) as lab:
+        lab.add_agent(hx.Agent("coach", role="executor"))
+        run = lab.start(hx.Dag.of(send), inputs={"claims": claims})
+        run.wait(PATIENCE)
+        proposal = run.set_params("send", {"most": 100}, by="coach")
+        with screen_of(lab, run) as screen:
+            proposal.try_out()
+            trial = until(lambda: screen.cards().get(proposal.id, {}).get("trial"))
+        assert [row["change"] for row in trial["actions"][0]["rows"]] == ["added"]
+        markdown = proposal.to_markdown()
+        assert "added wire(amount=80)" in markdown
+        assert "what follows a new action is unknown" in markdown
+        assert "\n".join(CardTrials(ME).lines_of(run.view, proposal.id)) in markdown

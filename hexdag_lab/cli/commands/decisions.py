@@ -60,6 +60,7 @@ def add(commands: Commands) -> None:
     test.add_argument("--cases", type=int, default=DEFAULT_CASES, help="besides the rated ones; default: %(default)s")
     test.add_argument("--budget", type=float, metavar="DOLLARS", help="the most that the test may cost")
     test.add_argument("--estimate", action="store_true", help="only print its size and its price")
+    test.add_argument("--show", metavar="KEY", help="only print this case of its last test, on both sides")
     test.add_argument("--yes", action="store_true", help="start although tools without @hx.tool would really run")
     test.add_argument("--by", default=None, help="the person who tests it; default: your login name")
     answer = commands.add("answer", _answer, "answer a node's question", "question")
@@ -161,8 +162,13 @@ def _try(options: argparse.Namespace) -> None:
 
 
 def _test(options: argparse.Namespace) -> None:
+    from ...views.session.compared_case import compared_lines
+
     with watched(options.store) as lab:
         proposal = lab.proposal(options.proposal)
+        if options.show is not None:
+            print(*compared_lines(lab.open_run(run_of(proposal.id)).view, proposal.id, options.show), sep="\n")
+            return
         offer = proposal.estimate_test(options.cases)
         print(offer.text, flush=True)
         if options.estimate:
@@ -172,6 +178,7 @@ def _test(options: argparse.Namespace) -> None:
         with warnings.catch_warnings(action="ignore", category=UserWarning):  # the offer has said it
             test = proposal.test(options.cases, budget=options.budget, by=options.by, via="key")
         print(test.wait())
+        print("Add --show KEY to open a case.")
 
 
 def _answer(options: argparse.Namespace) -> None:

@@ -122,7 +122,15 @@ class CasesSummary:
         right = [case.current[0] for case in self._paired if is_right(case, case.current[0])]
         uses = Counter(tool for run in right for tool in _tools_in([run]))
         called = _tools_in(run for case in self.cases for run in case.proposed)
-        return sorted(tool for tool, count in uses.items() if count >= min(MIN_USES, len(right)) and tool not in called)
+        enough = min(MIN_USES, len(right)) if called else 1
+        return sorted(tool for tool, count in uses.items() if count >= enough and tool not in called)
+
+    @cached_property
+    def _missed_tools(self) -> list[str]:
+        """If no case acts as proposed, nothing tells a fix from an agent that has stopped working."""
+        if any(run.actions for case in self.cases for run in case.proposed):
+            return self.unused_tools
+        return sorted(_tools_in(case.current[0] for case in self._paired))
 
     @property
     def current_price(self) -> Fraction | None:
@@ -162,8 +170,8 @@ class CasesSummary:
             text = f"Breaks {self._count(self.broken)}, and fixes {self._count(self.fixed) or 'none'}."
         if self.not_checked:
             text = f"{len(self.not_checked)} of {total} cases could not be checked. {text}"
-        if self.unused_tools:
-            text = f"Never calls {listed(self.unused_tools)}. {text}"
+        if self._missed_tools:
+            text = f"Never calls {listed(self._missed_tools)}. {text}"
         if self.verdict == "worse":
             text = f"Fails the tests more often. {text}"
         return text
@@ -179,8 +187,8 @@ class CasesSummary:
             return f"it breaks {counted(len(self.broken), 'case')}"
         if self.verdict == "worse":
             return 'the verdict of its test is "worse"'
-        if self.unused_tools:
-            return f"it never calls {listed(self.unused_tools)}"
+        if self._missed_tools:
+            return f"it never calls {listed(self._missed_tools)}"
         if self.not_checked:
             return f"its test could not check {counted(len(self.not_checked), 'case')}"
         return ""
@@ -251,7 +259,8 @@ class CasesSummary:
         ]
         kinds: Counter[str] = Counter(kind for _, kind in changes)
         kinds["reworded"] = kinds.pop("text", 0)
-        note = "texts differ" if changes and kinds["reworded"] == len(changes) else _spell(kinds)
+        kinds["not checked"] = sum(not _is_paired(case) for case in cases)
+        note = "texts differ" if changes and kinds["reworded"] == kinds.total() else _spell(kinds)
         return row._replace(differing=tuple(dict(changes)), note=note)
 
     def _name_group(self, cases: Sequence[ComparedCase]) -> str:

@@ -76,12 +76,14 @@ class CheckColumn(NamedTuple):
     Attributes:
         marks: One byte for each case, by its number, because a queue keeps them all in memory.
         reasons: Why cases are not checked, by their numbers as text.
+        done_before: How many cases were done when the test was added.
     """
 
     test: CheckFunction
     marks: bytes = b""
     reasons: Overlay[str] = Overlay({})
     is_judge: bool = False
+    done_before: int = 0
 
     @property
     def label(self) -> str:
@@ -113,7 +115,7 @@ class CheckColumn(NamedTuple):
             marks[number] = POSTPONED if check.is_postponed else mark
         reasons = self.reasons.update({str(number): check.why or None for number, check in checks.items()})
         is_judge = self.is_judge or any(check.is_judge for check in checks.values())
-        return CheckColumn(self.test, bytes(marks), reasons, is_judge)
+        return self._replace(marks=bytes(marks), reasons=reasons, is_judge=is_judge)
 
 
 check_nested(CaseCheck, CheckFunction, Rating)

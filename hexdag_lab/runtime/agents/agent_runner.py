@@ -25,7 +25,6 @@ from ...core.base.limits import MOST_REASON, long_reason
 from ...core.base.wording import shortened
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
-from ...core.evidence.case_summary import CasesSummary
 from ...core.machine import messages as ms
 from ...core.machine.case_tests.review import ended_test
 from ...core.machine.events import AnyEvent, RunFinished, SeatTaken
@@ -50,6 +49,7 @@ from ...worker.reporter.agent_link import AgentLink
 from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
 from ..publish.run_view import ProposalView, RunView
+from ..publish.tested_cases import CasesResult
 from ..thread import on_thread, started
 from .prompts import BadCase, change_prompts, find_prompts, read_bad_cases
 
@@ -96,11 +96,12 @@ class Context(NamedTuple):
         return Changeset.on(self.run.dag)
 
     @property
-    def test(self) -> CasesSummary | None:
+    def test(self) -> CasesResult | None:
         """What the proposal's test on past cases has found: `fixed`, `broken`, `varies`, `not_checked`, `verdict`.
 
         None if it has no test, or that is running or outdated."""
-        return None if self.proposal is None else ended_test(self.run.state, self.proposal.id)
+        summary = None if self.proposal is None else ended_test(self.run.state, self.proposal.id)
+        return None if summary is None else CasesResult.of(summary)
 
     @property
     def bad_cases(self) -> list[BadCase]:

@@ -32,6 +32,8 @@ POLL_INTERVAL = 0.1  #: seconds
 MAX_BATCH, BATCH_SECONDS = 100, 1.0  #: of the results in one event
 MAX_POSTPONED = 3  #: cases in a row, after which a test rests, since each hang may cost a thread
 REST_SECONDS = 600.0
+MAX_JUDGED = 100  #: past cases that a new judge reads if no budget limits it
+TOO_OLD = CaseCheck(None, f"without a budget, a new judge reads only the last {MAX_JUDGED} cases")
 _log = logging.getLogger(__name__)
 
 SendCommand = Callable[[str, ms.Message], Future[Any]]
@@ -91,9 +93,13 @@ class _CaseChecker:
         context = grading_context(state, self._shipping, self._send)
         end = time.monotonic() + BATCH_SECONDS
         checks: list[tuple[int, CaseCheck]] = []
+        has_limit = state.budget is not None and state.budget.cost is not None
         while self._due and len(checks) < MAX_BATCH and time.monotonic() < end:
             number = self._due.pop()
-            if len(self._postponed) >= MAX_POSTPONED:
+            is_judge = column.is_judge or any(check.is_judge for _, check in checks)
+            if is_judge and not has_limit and number < column.done_before - MAX_JUDGED:
+                check = TOO_OLD
+            elif len(self._postponed) >= MAX_POSTPONED:
                 check = CaseCheck(None, f"on other cases, {self._postponed[-1].why}", is_postponed=True)
             else:
                 check = self._check(state, queue_of(state).key_at(number), context)

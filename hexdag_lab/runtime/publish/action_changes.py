@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -38,7 +38,7 @@ class ComparedItem(NamedTuple):
 
     @property
     def differs_only_in_text(self) -> bool:
-        return bool(self.changes) and not self.acts_differently
+        return bool(self.changes) and not self.acts_differently and not self.why_not_compared
 
 
 class ActionChanges:
@@ -76,11 +76,14 @@ class ActionChanges:
 
     def _compare(self, old: ItemActions, new: ItemActions) -> ComparedItem:
         for item, side in ((new, self.after), (old, self.before)):
-            if item.why_unknown:
+            if item.why_unknown and not item.is_partly_known:
                 return ComparedItem(new.position, new.key, why_not_compared=f"{item.why_unknown} in {side.name}")
         changes = diff_actions(old.calls, new.calls)
         if not (self.before.shows_arguments and self.after.shows_arguments):
             changes = [change._replace(before=change.before and {}, after=change.after and {}) for change in changes]
+        if new.is_partly_known:
+            known = tuple(change for change in changes if change.change != "dropped")
+            return ComparedItem(new.position, new.key, known, f"{new.why_unknown} in {self.after.name}")
         return ComparedItem(new.position, new.key, tuple(changes))
 
     @property
@@ -101,7 +104,7 @@ class ActionChanges:
     @property
     def headline(self) -> str:
         """The answer: "4 of 30 act differently". It counts only the items that were compared."""
-        compared = [item for item in self.items if not item.why_not_compared]
+        compared = [item for item in self.items if item.acts_differently or not item.why_not_compared]
         differing = sum(item.acts_differently for item in compared)
         if self.not_compared and not compared:
             return "actions not compared"
@@ -238,11 +241,14 @@ def _previous_version(state: RunState, node: str) -> int:
     return unfinished
 
 
+def change_frame(rows: Sequence[Sequence[Any]]) -> Any:
+    heads = ("item", *ActionChange._fields)
+    return frame_of(range(len(rows)), {head: [row[at] for row in rows] for at, head in enumerate(heads)})
+
+
 def actions_frame(nodes: Collection[ActionChanges]) -> Any:
     """Return the DataFrame of `Comparison.changed_actions`, and warn its caller of what is missing from it."""
-    rows = [(key, *change) for changes in nodes for key, change in changes.rows]
-    heads = ("item", *ActionChange._fields)
-    frame = frame_of(range(len(rows)), {head: [row[at] for row in rows] for at, head in enumerate(heads)})
+    frame = change_frame([(key, *change) for changes in nodes for key, change in changes.rows])
     frame.attrs["not_compared"] = {changes.node: changes.not_compared for changes in nodes if changes.not_compared}
     if gaps := [f"{changes.node}: {gap}" for changes in nodes for gap in changes.gaps]:
         warnings.warn(f"some actions are not compared. {'; '.join(gaps)}", stacklevel=3)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from ...core.dag.conflict import Conflict
+from ...core.evidence.case_summary import CasesSummary
 from ...core.machine.case_tests.results import test_of
 from ...core.machine.case_tests.state import PastCaseTest
 from ...core.machine.queues.archive import with_only
@@ -14,9 +17,23 @@ from ...core.runs.case_runs import CaseSide
 from ...core.runs.cases import CaseRecord
 from ...core.runs.dry_run import DryRun
 from ...core.runs.run import NodeRecord
+from .action_changes import change_frame
 from .cases import Case
 from .past_cases import read_case
 from .run_view import RunView, case_reader
+
+
+class CasesResult(CasesSummary):
+    """The result of a proposal's test, as people and agents read it."""
+
+    @classmethod
+    def of(cls, summary: CasesSummary) -> CasesResult:
+        return cls(summary.cases, summary.earlier_looks, summary.is_outdated)
+
+    def changed_actions(self) -> Any:
+        """Return a DataFrame of how the actions of the two sides' first runs differ."""
+        rows = [(key, *change) for key, changes in self.action_changes.items() for change in changes]
+        return change_frame(json.loads(json.dumps(rows)))  # a copy, with lists in place of the journal's tuples
 
 
 def tested_case(view: RunView, proposal: str, key: str, side: CaseSide, run: int = 0) -> Case | None:  # noqa: PT028

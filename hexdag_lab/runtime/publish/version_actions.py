@@ -35,6 +35,7 @@ class ItemActions(NamedTuple):
         why_unknown: Why they may be incomplete; empty if they are not.
         refused: The requests that a dry run has not sent.
         is_latest: Whether they are of the pass that its conversation shows.
+        is_partly_known: Whether `steps` has the first ones, in spite of `why_unknown`.
     """
 
     position: int | None = None
@@ -43,6 +44,7 @@ class ItemActions(NamedTuple):
     why_unknown: str = ""
     refused: tuple[str, ...] = ()
     is_latest: bool = True
+    is_partly_known: bool = False
 
     @property
     def calls(self) -> list[ActionCall]:

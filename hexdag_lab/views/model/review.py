@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import cast
 
 from ...core.machine.explain.conversation import previous, thread
@@ -18,7 +19,13 @@ LONGEST_REMARK = 2000  #: characters; the card's full text has the rest
 
 
 def review_data(
-    state: RunState, proposal: Proposal, now: float, viewer: str = "", *, renewal: Proposal | None = None
+    state: RunState,
+    proposal: Proposal,
+    now: float,
+    viewer: str = "",
+    *,
+    renewal: Proposal | None = None,
+    tried: Sequence[str] = (),
 ) -> ReviewData:
     """Return the review of a proposal as `viewer` may see it. `renewal`: its copy, if it has expired and still fits."""
     if proposal.call is not None:
@@ -29,7 +36,7 @@ def review_data(
     else:
         card = expired(state, renewal, viewer)
     later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
-    markdown = pull_request(state, proposal, card["source"], card["unseen"], viewer)
+    markdown = pull_request(state, proposal, card["source"], card["unseen"], viewer, tried)
     return {
         "card": cast(CardData, card | {"live": True}),
         "error": "",

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dollars
 from ...core.machine import messages as ms
 from ...core.machine.case_tests.results import test_of, why_outdated
@@ -14,9 +13,8 @@ from ...core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_t
 from ...core.machine.queues.table import queue_of
 from ...core.machine.state import RunState
 from ...core.machine.trials.trials import refusal_to_try
-from ...runtime.publish.run_view import RunView, reader_of
-from ...runtime.publish.trial_actions import trial_action_changes
-from ...runtime.publish.trial_reader import TrialReader
+from ...runtime.publish.run_view import RunView
+from ...runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
 from ..model.changed_actions import changed_actions
 from ..model.changed_items import ChangedItemLists
 from ..model.review_data import OfferData, TriedData
@@ -31,6 +29,14 @@ class CardTrials:
     def __init__(self, viewer: str) -> None:
         self._viewer = viewer
         self._made: dict[str, tuple[object, dict[str, Any]]] = {}  # by proposal, with what each was made of
+        self._lines: tuple[object, list[str]] = None, []
+
+    def lines_of(self, view: RunView, id_: str) -> list[str]:
+        """Return the changes of a trial as text. A page shows one review, so only the latest is kept."""
+        basis = id_ in view.state.trials and (id_, _basis(view.state, id_))
+        if self._lines[0] != basis:
+            self._lines = basis, list(trial_change_lines(view, id_))
+        return self._lines[1]
 
     def add_to(self, cards: Iterable[Any], view_of: Callable[[str], RunView]) -> None:
         """`view_of` takes the id of a run."""
@@ -89,24 +95,16 @@ def trial_lines(view: RunView, id_: str, viewer: str) -> Iterator[str]:
     """Yield the same for a terminal. The headline of a test is repeated, since the diff may have pushed it away."""
     if (report := case_report(view.state, view.state.proposals[id_])) is not None:
         yield report["headline"]
+        if report["rows"]:
+            yield f"Open a case: hexdag-lab test {id_} --show KEY"
     for offer in offers_for(view.state, id_, viewer):
         option = "" if offer["cases"] == DEFAULT_CASES else f" --cases {offer['cases']}"
         yield offer["why_not"] or f"{offer['label']}: hexdag-lab test {id_}{option}"
-    if (reader := _ended_trial(view, id_)) is not None:
-        for changes in trial_action_changes(view, id_):
-            yield from changes.lines(with_texts=True)
-        for name in reader.maps:
-            yield from map(safe_line, reader.lines(name))
-
-
-def _ended_trial(view: RunView, id_: str) -> TrialReader | None:
-    if id_ in view.state.trial_records and view.state.trials[id_].over:
-        return TrialReader(view, id_, reader_of(view))
-    return None
+    yield from trial_change_lines(view, id_)
 
 
 def _compare(view: RunView, id_: str) -> TriedData | None:
-    if (reader := _ended_trial(view, id_)) is None:
+    if (reader := ended_trial(view, id_)) is None:
         return None
     return {
         "actions": [changed_actions(changes) for changes in trial_action_changes(view, id_)],

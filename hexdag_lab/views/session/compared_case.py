@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from operator import attrgetter
+from typing import get_args
 
 from ...core.base.errors import SchemaError
 from ...core.base.safe_text import safe, safe_line
 from ...core.evidence.case_summary import CasesSummary
 from ...core.machine.case_tests.results import summary_of
 from ...core.runs.action_diff import diff_actions
-from ...core.runs.case_runs import CaseRun
+from ...core.runs.case_runs import CaseRun, CaseSide
 from ...core.runs.ratings import Rating
 from ...runtime.publish.cases import Case
 from ...runtime.publish.conversations.conversation import RecordedConversation
@@ -30,9 +32,7 @@ _content_of = attrgetter("role", "name", "text", "arguments", "result", "error")
 
 def compare_case(view: RunView, page: ConversationPage, proposal: str, key: str, pair: int) -> ComparedCaseData:
     """`pair` counts the runs of each side from 0. Raises `HexdagError` if the case cannot be read."""
-    summary = summary_of(view.state, proposal)
-    if summary is None or key not in summary.tallies:
-        raise SchemaError(f"the latest test of {proposal} has no case {key!r}")
+    summary = _summary_with(view, proposal, key)
     case = next(case for case in summary.cases if case.key == key)
     pairs = list(zip(case.current, case.proposed, strict=False))
     pair = pair if 0 <= pair < len(pairs) else 0
@@ -59,6 +59,25 @@ def compare_case(view: RunView, page: ConversationPage, proposal: str, key: str,
     for change in sorted(diff_actions(before.actions, after.actions), key=lambda call: call.change == "text"):
         data["actions"].append(changed_action(None, change if is_shown else change._replace(before={}, after={})))
     return data
+
+
+def compared_lines(view: RunView, proposal: str, key: str) -> Iterator[str]:
+    """Yield the first run of each side, for a terminal."""
+    yield safe_line(f"Case {key}. {_finding(_summary_with(view, proposal, key), key)}")
+    if rating := _describe_rating(view.cases[key].rating):
+        yield safe_line(rating)
+    for side in get_args(CaseSide):
+        if (case := tested_case(view, proposal, key, side)) is not None:
+            yield f"\nThe {side} version:"
+            for stage in filter(None, (*case.finished, case.stage)):
+                yield ConversationReader(stage).read(case_view(case), key).to_text(full=True)
+
+
+def _summary_with(view: RunView, proposal: str, key: str) -> CasesSummary:
+    summary = summary_of(view.state, proposal)
+    if summary is None or key not in summary.tallies:
+        raise SchemaError(f"the latest test of {proposal} has no case {key!r}; rate that case, and start a test")
+    return summary
 
 
 def _finding(summary: CasesSummary, key: str) -> str:

@@ -62,7 +62,8 @@ class ReviewPages:
             return no_review(f"The run {run.id} has no proposal {id_}.")
         renewal = next((new for new in self._renewals.of_run(state) if new.renews == id_), None)
         proposal = add_row_texts(run, proposal)
-        found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal)
+        tried = self._trials.lines_of(run.view, id_)
+        found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal, tried=tried)
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))
         self._item_previews.add_to([card] if card else [], lambda _: run.view)

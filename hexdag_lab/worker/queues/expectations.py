@@ -7,7 +7,7 @@ from typing import Any
 
 from ...core.runs.action_diff import diff_actions, is_prose, is_same_but_for_prose
 from ...core.runs.ratings import CaseCheck, Rating
-from .finished import FinishedCase, ReadValue
+from .finished import CaseCall, FinishedCase, ReadValue
 
 _EMPTY: tuple[Any, ...] = (None, "", [], {})
 
@@ -35,16 +35,28 @@ def why_renamed(run: FinishedCase, recorded: FinishedCase) -> str:
 def why_idle(run: FinishedCase, recorded: FinishedCase, read: ReadValue, excused: Collection[str]) -> str:
     """An agent that does nothing breaks no rule. The `excused` tools and stages may rightly fall silent."""
     busy = {call.node for call in run.calls}
-    for call in recorded.calls:
+    expected = list(_other_calls(recorded, excused))
+    for call in expected:
         is_skipped = call.node in run.results and run.results[call.node].value is None
         has_moved = call.name in {other.name for other in run.calls}
-        if not (call.node in busy or call.name in excused or is_skipped or has_moved):
+        if not (call.node in busy or is_skipped or has_moved):
             return f"{call.node} no longer calls {call.name}, or any other tool"
+    if recorded.calls and not expected:  # its result may have been that of the excused call
+        return ""
     stages = [stage for stage in recorded.results if stage in run.results and stage not in excused]
     lost = [stage for stage in stages if _is_empty(run, stage, read) and not _is_empty(recorded, stage, read)]
     if lost and not run.calls and all(_is_empty(run, stage, read) for stage in run.results):
         return f"{lost[0]} no longer has a result"
     return ""
+
+
+def _other_calls(case: FinishedCase, tools: Collection[str]) -> Iterator[CaseCall]:
+    """Yield the calls of all other tools. A call that has one of them inside it gives way to its other actions."""
+    for call in case.calls:
+        inner = call.inner or ()
+        others = [action for action in inner if action.name not in tools]
+        if call.name not in tools:
+            yield from others if len(others) < len(inner) else [call]
 
 
 def _is_empty(case: FinishedCase, stage: str, read: ReadValue) -> bool:
@@ -68,14 +80,17 @@ def _against_good(run: FinishedCase, recorded: FinishedCase, read: ReadValue) ->
 
 def _against_bad(rating: Rating, run: FinishedCase, recorded: FinishedCase, read: ReadValue) -> Iterator[CaseCheck]:
     expect = rating.expect
+    if run.why_incomplete and any(action.name in expect for call in recorded.calls for action in call.inner or ()):
+        yield CaseCheck(None, run.why_incomplete)
+        return
     for name, wanted in expect.items():
         if name in rating.stages:
             yield from _against_result(name, wanted, run, read, may_reword=False)
         else:
             yield from _against_calls(name, wanted, run, recorded)
-    called = {call.name for call in run.actions}
-    for call in recorded.actions:
-        if call.name not in called and (call.name not in expect or call.name in rating.stages):
+    called = {call.name for call in run.all_calls}
+    for call in _other_calls(recorded, expect.keys() - rating.stages):
+        if call.is_action and call.name not in called:
             yield CaseCheck(False, f"{call.name} is no longer called")
 
 
@@ -89,9 +104,9 @@ def _against_result(
 
 
 def _against_calls(tool: str, wanted: Any, run: FinishedCase, recorded: FinishedCase) -> Iterator[CaseCheck]:
-    calls = [call for call in run.calls if call.name == tool]
+    calls = [call for call in run.all_calls if call.name == tool]
     if isinstance(wanted, dict):  # the right refund beside the wrong one is no fix
-        most = max(1, sum(call.name == tool for call in recorded.calls))
+        most = max(1, sum(call.name == tool for call in recorded.all_calls))
         wanted = [wanted]
     else:
         wanted = wanted or []

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ...core.machine.queues.archive import WholeCase
 from ...core.machine.steps.record import StepEntry
-from ...core.runs.action_diff import ActionCall
+from ...core.runs.action_diff import ActionCall, is_same_but_for_prose
 from ...core.runs.cases import StageResult
 from ...core.runs.value import Kept
 from ...pickling.ship import facts_in
@@ -21,6 +21,7 @@ class CaseCall(NamedTuple):
     """A call of a marked tool by the stage `node`. Its fields are those of `RecordedStep`.
 
     `result` is a stored value, until a test gets the call. `digest` and `is_whole` are as in `ActionCall`.
+    `inner` has the actions that the tool itself has called; None if a dry run cannot know them.
     """
 
     node: str
@@ -31,6 +32,7 @@ class CaseCall(NamedTuple):
     error: str | None = None
     digest: str = ""
     is_whole: bool = True
+    inner: tuple[CaseCall, ...] | None = ()
 
     def for_diff(self) -> ActionCall:
         return ActionCall(self.name, self.arguments, self.digest or digest_of(self.name, self.arguments), self.is_whole)
@@ -61,8 +63,22 @@ class FinishedCase(NamedTuple):
         return [call for call in self.calls if call.is_action]
 
     @property
+    def all_calls(self) -> list[CaseCall]:
+        return _flatten(self.calls)
+
+    @property
+    def why_incomplete(self) -> str:
+        unknown = (call.name for call in self.calls if call.inner is None)
+        return next((f"a dry run cannot see the actions inside a new call of {name}" for name in unknown), "")
+
+    def with_inner_actions(self, recorded: FinishedCase) -> FinishedCase:
+        """A dry run enters no action, so only the recording tells what happens inside one."""
+        calls = (call._replace(inner=call.inner or _recorded_inner(call, recorded)) for call in self.calls)
+        return self._replace(calls=tuple(calls))
+
+    @property
     def known_tools(self) -> frozenset[str]:
-        return self.tools.union(call.name for call in self.calls)
+        return self.tools.union(call.name for call in self.all_calls)
 
     def result_data(self, stage: str, read: ReadValue) -> Any:
         """Return a result as JSON data, in which dataclasses and models are dicts; None if there is none."""
@@ -70,11 +86,22 @@ class FinishedCase(NamedTuple):
         return None if kept is None else describe(read(kept), is_strict=False)
 
 
-def calls_in(steps: Iterable[StepEntry]) -> tuple[CaseCall, ...]:
-    """Return the calls that ran or were planned, once each. A dry run has none inside a tool, so these are left out."""
+def _recorded_inner(call: CaseCall, recorded: FinishedCase) -> tuple[CaseCall, ...] | None:
+    of_tool = [past for past in recorded.calls if past.name == call.name]
+    for past in of_tool:
+        if past.digest == call.digest and is_same_but_for_prose(past.arguments, call.arguments):
+            return past.inner
+    return None if any(past.inner for past in of_tool) else ()
+
+
+def calls_in(steps: Iterable[StepEntry], scope: str = "") -> tuple[CaseCall, ...]:
+    """Return the calls that ran or were planned, once each: those of the stages, or those in the scope of a tool."""
+    taken = list(filter(_is_tool_call, steps))
+    own = {step.origin: step for step in taken if step.intent.place.scope == (scope or step.intent.place.root)}
     calls: list[CaseCall] = []
-    for step in {step.origin: step for step in _own_tool_steps(steps)}.values():
+    for step in own.values():
         intent, outcome = step.intent, step.outcome
+        inside = calls_in(taken, f"{intent.place.scope}/{step.call or intent.key}")
         call = CaseCall(
             step.node,
             intent.name,
@@ -83,6 +110,7 @@ def calls_in(steps: Iterable[StepEntry]) -> tuple[CaseCall, ...]:
             result=outcome.value if outcome and step.state == "done" else None,
             error=outcome.error if outcome and step.state != "done" else None,
             is_whole=bool(step.arguments) and not intent.is_cut,
+            inner=tuple(action for action in _flatten(inside) if action.is_action),
         )
         if not call.is_whole:  # otherwise the arguments identify it, also if an approver has corrected them
             call = call._replace(digest=intent.digest)
@@ -91,12 +119,13 @@ def calls_in(steps: Iterable[StepEntry]) -> tuple[CaseCall, ...]:
     return tuple(calls)
 
 
-def _own_tool_steps(steps: Iterable[StepEntry]) -> Iterator[StepEntry]:
-    for step in steps:
-        place = step.intent.place
-        is_tool = step.intent.kind in ("action", "planned", "read_only")
-        if is_tool and place.scope == place.root and step.state not in ("waiting", "rejected", "dropped"):
-            yield step
+def _is_tool_call(step: StepEntry) -> bool:
+    is_tool = step.intent.kind in ("action", "planned", "read_only")
+    return is_tool and step.state not in ("waiting", "rejected", "dropped")
+
+
+def _flatten(calls: Iterable[CaseCall]) -> list[CaseCall]:
+    return [each for call in calls for each in (call, *(call.inner or ()))]
 
 
 def tools_in(codes: Iterable[bytes]) -> frozenset[str]:

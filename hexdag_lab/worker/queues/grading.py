@@ -55,6 +55,7 @@ def grade(
     `recorded` is the real case. Tests that it could pass by doing nothing, or by a tool's new name, are not checked.
     """
     read = context.read
+    run = run.with_inner_actions(recorded)
     rated = None
     try:
         if rating is not None and (rating.value == "good" or rating.expect):
@@ -116,12 +117,19 @@ class _TestThread(threading.Thread):
             with scope.entered():
                 check = CaseCheck(self.call.run(self._answer))
         except BaseException as error:  # the user's code, which may even exit
-            check = CaseCheck(None, type(error).__name__ if is_private else _describe(error))
+            check = CaseCheck(None, type(error).__name__ if is_private else _describe(error) + self._skipped_note())
         # A test that has caught a refusal has gone on with a wrong value.
         if refusal := calls.scope.refusal or scope.error or scope.stand_ins.refusal:
             check = CaseCheck(None, str(refusal), is_postponed=bool(calls.scope.refusal))
         why = check.why and masked_data("", check.why, steps.secrets)
         self.check = replace(check, why=encodable(shortened(why, MAX_REASON)))
+
+    def _skipped_note(self) -> str:
+        results = self._case.results
+        for name in inspect.signature(self._test).parameters:
+            if name in results and results[name].value is None:
+                return f" ({name} has skipped this case; let the test handle None)"
+        return ""
 
     def _answer(self, running: RunningCall) -> bool:
         answer = running.result(self._test(**_arguments(self._test, self._case, self._grading.read)))
@@ -153,9 +161,11 @@ def _arguments(test: Callable[..., Any], case: FinishedCase, read: ReadValue) ->
             kept = values[name]
             arguments[name] = None if kept is None else read(kept)
         elif name == ACTIONS:
-            if not all(call.is_whole for call in case.actions):
+            calls = [deepcopy(call) for call in case.all_calls if call.is_action]
+            if case.why_incomplete:
+                raise SchemaError(case.why_incomplete)
+            if not all(call.is_whole for call in calls):
                 raise SchemaError("the arguments of its actions are not stored in full")
-            calls = deepcopy(case.actions)
             arguments[name] = [call._replace(result=call.result and read(call.result)) for call in calls]
         elif parameter.default is parameter.empty:
             raise SchemaError(f"the version of this case has no stage {name}")

@@ -117,3 +117,13 @@ def test_a_prompt_that_workers_import_from_a_file_is_refused(lab, file, coach, m
     with rated_desk(lab, "module", file) as desk, pytest.raises(hx.SchemaError, match="module desk_texts"):
         extend(None, coach.context(desk))
     sys.modules.pop("desk_texts", None)
+
+
+def test_the_diff_of_an_edited_prompt_leaves_its_agent_alone(lab, file):
+    with rated_desk(lab, "refunds", file):
+        file.write_text(
+            file.read_text("utf-8").replace("agent = Agent(", 'PROMPT += " Be brief."\nagent = Agent('), "utf-8"
+        )
+        (proposal,) = lab.queue("refunds", graph_in(file)).inbox()
+        assert "Be brief." in proposal.diff
+        assert "# changed" not in proposal.diff

@@ -42,13 +42,22 @@ class PullRequest(NamedTuple):
 
 
 def pull_request(
-    state: RunState, proposal: Proposal, diff: Sequence[str], unseen: Sequence[str], viewer: str | None
+    state: RunState,
+    proposal: Proposal,
+    diff: Sequence[str],
+    unseen: Sequence[str],
+    viewer: str | None,
+    tried: Sequence[str] = (),
 ) -> PullRequest:
-    """Return title, verdict, checks, diff and votes as `viewer` may see them. `unseen`: what the diff leaves out."""
+    """Return title, verdict, checks, diff and votes as `viewer` may see them.
+
+    `unseen` is what the diff leaves out, and `tried` what its trial has changed."""
     evidence = evidence_now(state, proposal)
     above = [f"## {as_text(title_of(state, proposal))}"]
     if (report := case_report(state, proposal)) is not None:
         above += _test(report)
+    if tried:
+        above += ["In its trial:", "\n".join([_fence_for(tried), *map(safe, tried), _fence_for(tried)])]
     if evidence is not None:
         above.append(_verdict(evidence))
     if proposal.fix is not None:

@@ -116,7 +116,8 @@ def _case_rated(state: RunState, e: ev.CaseRated) -> RunState:
 def _checks_set(state: RunState, e: ev.ChecksSet) -> RunState:
     queue = queue_of(state)
     known = {(column.test.name, column.test.digest): column for column in queue.tests}
-    columns = (known.get((test.name, test.digest), CheckColumn(test))._replace(test=test) for test in e.tests)
+    new = (CheckColumn(test, done_before=queue.count("done")) for test in e.tests)
+    columns = (known.get((column.test.name, column.test.digest), column)._replace(test=column.test) for column in new)
     return state._replace(queue=queue._replace(tests=tuple(columns)))
 
 

@@ -148,10 +148,21 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
     opinion = policy.evaluate(ballots, electorate, now)
+    if opinion.verdict is Verdict.NO and _is_left_to_owner(ballots, electorate):
+        return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
     if opinion.verdict is not Verdict.NO or not electorate.measured:
         return opinion
     without_requests = {name: b for name, b in ballots.items() if b.choice is not Choice.REQUEST_CHANGES}
     return policy.evaluate(without_requests, electorate, now)
+
+
+def _is_left_to_owner(ballots: Ballots, electorate: Electorate) -> bool:
+    """Agents that wait for the test of a queue's change must not end it before anybody can start that test."""
+    others = [seat for seat in electorate.seats if seat.id != electorate.owner]
+    if not (electorate.changes_queue and electorate.needs_person) or any(seat.human for seat in others):
+        return False
+    choices = {ballots[seat.id].choice for seat in others if seat.id in ballots} - {Choice.APPROVE}
+    return bool(choices) and choices <= {Choice.ABSTAIN, Choice.ABSENT}
 
 
 def _opinion_on_money(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:

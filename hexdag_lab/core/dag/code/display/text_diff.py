@@ -34,6 +34,7 @@ from ..source.definitions import Definition, GlobalName, NodeSource, file_text
 from ..source.literals import Literals, node_options
 from ..source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
 from ..syntax import body_of
+from .exported_clients import is_client
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 
 FunctionText = Callable[[NodeSpec], str]
@@ -196,7 +197,9 @@ class Differ:
             changed = changed_names(old.spec.code, new.spec.code)
             comment = _comment_on_invisible_change(old.spec, new.spec, changed, same_text=is_same_text)
             new_call = "\n".join(filter(None, [comment, *self._changed_secrets(old.spec, new.spec), new_call]))
-            after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
+            explained = _clients_with_shown_edit(before, after) if self._by_owner else set()
+            hidden = [used for used in changed if used.rpartition(".")[2] not in explained]
+            after = {place: _marked(part, before.get(place), hidden) for place, part in after.items()}
         if old_source is not None:
             _drop_helpers_still_used(before, after, still_used, function_name=old_source.call)
         self._drop_shown(before, after)
@@ -401,6 +404,12 @@ def _joined(code: str, settings: str) -> str:
 
 def _lines_not_in(lines: list[str], others: list[str]) -> str:
     return "\n".join(line for line in lines if line not in others)
+
+
+def _clients_with_shown_edit(before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> set[str]:
+    """The diff shows why these have changed, as it does for an agent with a new prompt."""
+    edited = {part.place for at, part in after.items() if at in before and part.text != before[at].text}
+    return {part.name for part in after.values() if is_client(part) and edited.intersection(part.uses)}
 
 
 def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> Definition:
