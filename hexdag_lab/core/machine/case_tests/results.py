@@ -37,7 +37,8 @@ def criteria_of(state: RunState, key: str) -> str:
     queue = queue_of(state)
     rating = queue.ratings.get(key)
     expected = rating and (rating.value, rating.expect_json)
-    return short_digest(expected, [(column.test.name, column.test.digest) for column in queue.tests])
+    tests = [(column.test.name, column.test.digest) for column in queue.tests]
+    return short_digest(repr(expected), repr(tests))
 
 
 def has_new_criteria(state: RunState, test: PastCaseTest) -> bool:

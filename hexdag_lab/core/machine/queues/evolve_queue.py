@@ -255,7 +255,7 @@ def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunS
             case = case._replace(calls=(*case.calls, id_), cost=case.cost + (new.receipt.cost or 0))
         if (reservation := reservation_of(before, id_)) is not None and reservation.place is not None:
             case = _with_scope(case, reservation.place)
-            if reservation.amount > queue_of(state).max_reserved:
+            if reservation.amount and reservation.amount > queue_of(state).max_reserved:
                 state = state._replace(queue=queue_of(state)._replace(max_reserved=reservation.amount))
         state = _with_row(state, case)
     return state
