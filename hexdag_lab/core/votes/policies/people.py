@@ -148,7 +148,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
     opinion = policy.evaluate(ballots, electorate, now)
-    if opinion.verdict is Verdict.NO and _is_left_to_owner(ballots, electorate):
+    if opinion.verdict is Verdict.NO and _is_left_to_owner(policy, ballots, electorate, now):
         return PersonForRisk(OwnerDecides()).evaluate(ballots, electorate, now)
     if opinion.verdict is not Verdict.NO or not electorate.measured:
         return opinion
@@ -156,13 +156,17 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     return policy.evaluate(without_requests, electorate, now)
 
 
-def _is_left_to_owner(ballots: Ballots, electorate: Electorate) -> bool:
+def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:
     """Agents that wait for the test of a queue's change must not end it before anybody can start that test."""
     others = [seat for seat in electorate.seats if seat.id != electorate.owner]
     if not (electorate.changes_queue and electorate.needs_person) or any(seat.human for seat in others):
         return False
     choices = {ballots[seat.id].choice for seat in others if seat.id in ballots} - {Choice.APPROVE}
-    return bool(choices) and choices <= {Choice.ABSTAIN, Choice.ABSENT}
+    if not choices or not choices <= {Choice.ABSTAIN, Choice.ABSENT}:
+        return False
+    # The owner stands in only for those agents, and not for a second person that the policy asks for.
+    decided = {name: ballot for name, ballot in ballots.items() if ballot.choice not in choices}
+    return policy.evaluate(decided, electorate, now).verdict is not Verdict.NO
 
 
 def _opinion_on_money(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
