@@ -31,6 +31,7 @@ from ..demo.shop import Shop
 from ..lab import Lab, ProposalHandle
 from ..lab.queue import Queue
 from ..lab.queues.waits import KnownCases
+from ..lab.run import Run
 from ..testing.endpoint import ScriptedEndpoint
 from ..views.model.wording import clean
 from ..views.render import terminal
@@ -121,7 +122,7 @@ def _open_queue(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | No
     return lab.queue(name, Dag.of(desk.solve), inputs=inputs, policy=desk.POLICY, budget=BUDGET)
 
 
-def _cancel_if_unfinished(run: Queue) -> None:
+def _cancel_if_unfinished(run: Run) -> None:
     """A queue does not end by itself, and after Ctrl-C its refund would stay in the inbox."""
     if not run.resting:
         with suppress(HexdagError, TimeoutError):

@@ -140,3 +140,17 @@ def test_a_budget_below_what_was_spent_pauses_the_queue(lab, model):
         desk.wait_for_inbox(PATIENCE)
     assert (desk.status, model.bill) == ("PAUSED", 3 * PRICE)
     assert not violations(desk.state)
+
+
+@pytest.mark.filterwarnings("ignore:.*price")
+def test_a_model_without_a_price_serves_cases_too(model):
+    @hx.node(each="topics")
+    def answer(topic, url):
+        return ask(url, topic)
+
+    with hx.Lab(pool="inline", store="memory://", owner=ME) as lab:
+        desk = lab.queue("desk", hx.Dag.of(answer), inputs={"url": model.url}, budget=1)
+        desk.add({"a": "topic a", "b": "topic b"})
+        desk.wait(PATIENCE)
+        assert states(desk) == {"a": "done", "b": "done"}
+        assert [call.cost for call in desk.calls] == [None, None]

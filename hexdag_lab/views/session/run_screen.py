@@ -68,7 +68,7 @@ class RunScreen:
         self._estimate_due = time.monotonic() + FIRST_ESTIMATE if self.is_large else 0.0
         self._labels: dict[str, str] = {}
         self._call_labels: dict[str, tuple[str, str]] = {}
-        self._decided: dict[str, tuple[tuple[Any, Any], dict[str, Any]]] = {}  # cards, and what they are made of
+        self._decided: dict[str, tuple[tuple[Any, ...], dict[str, Any]]] = {}  # cards, and what they are made of
         self._stale: list[str] = []
         self._renewals = Renewals()
         self._thread = Thread(viewer)

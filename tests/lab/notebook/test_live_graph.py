@@ -240,8 +240,8 @@ def test_a_large_input_is_only_compared_after_a_cell_that_names_it(notebook, mon
     monkeypatch.setattr(live_inputs, "LARGE", 0)
     notebook.cell("rows = [1]\ndef grow():\n    rows.append(1)"), notebook.live("inputs={'data': rows}")
     notebook.cells("@hx.node\ndef total(data):\n    return sum(data)", "run.wait(20)")
-    hashed, digest = [], live_inputs._digest
-    monkeypatch.setattr(live_inputs, "_digest", lambda value: hashed.append(value) or digest(value))
+    hashed, digest = [], live_inputs.value_digest
+    monkeypatch.setattr(live_inputs, "value_digest", lambda value: hashed.append(value) or digest(value))
     notebook.cells("1 + 1", "total.result(20)")
     assert hashed == []
     for count, cell in enumerate(["rows.append(1)", "grow()", "run.wait(20); rows += [1]"], 2):
