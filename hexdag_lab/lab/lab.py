@@ -453,7 +453,8 @@ class Lab:
         Example:
             >>> desk = lab.queue("desk", hx.Dag.of(tickets, triage, solve, reply), every=60)
         """
-        connection, state = self._connection, self._state_of_queue(name, dag)
+        connection = self._connection
+        state = self._state_of_queue(name, dag)
         graph = state.dag if dag is None else with_current_code(dag)
         old = None if state.queue is None else state.queue.terms
         terms = checked_terms(

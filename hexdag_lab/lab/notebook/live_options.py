@@ -80,7 +80,8 @@ def _increase_for_queue(state: RunState) -> list[str] | None:
     limits = state.budget if state.day is None else replace(state.budget, cost=state.day.cost)
     arguments = []
     for name in ("seconds", "cost", "nodes", "item"):
-        old, new = getattr(limits, name), getattr(given, name)
+        old = getattr(limits, name)
+        new = getattr(given, name)
         if old == new:
             continue
         if old is None or new is None or (new < old and name in ("seconds", "nodes")):

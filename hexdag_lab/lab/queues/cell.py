@@ -58,7 +58,8 @@ class CellsBehind(NamedTuple):
 
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
     """Propose what has changed since the last call. Without `dag` or `inputs`, the queue keeps its own."""
-    state, last = connection.feed(name).state, load_last_call(connection, name)
+    state = connection.feed(name).state
+    last = load_last_call(connection, name)
     own = [proposal for proposal in state.proposals.values() if proposal.follows == CELL]
     kept: Mapping[str, Kept] = state.inputs
     if inputs is not None:
@@ -87,7 +88,8 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     if id_:
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
     text = "\n".join([describe_version(state), *lines])
-    conflicts, behind = _nodes(merge.conflicts), _nodes([*merge.behind, *merge.reverted])
+    conflicts = _nodes(merge.conflicts)
+    behind = _nodes([*merge.behind, *merge.reverted])
     if (conflicts or behind) and in_cell():
         screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
     return CellStatus(text, id_, conflicts, behind, bool(lines))

@@ -38,7 +38,8 @@ class KnownRecords:
             return
         keys = first_few([row.key for row in rows], MAX_NAMED)
         text = f"queue {self.name} has begun {keys} with another value, and a known key never starts again."
-        old, new = _texts(self._value(rows[0])), _texts(records[rows[0].key])
+        old = _texts(self._value(rows[0]))
+        new = _texts(records[rows[0].key])
         if old and new:
             fields = [name for name in old | new if old.get(name) != new.get(name)]
             text += f" {rows[0].key} differs in {first_few(fields, MAX_NAMED)}."

@@ -194,7 +194,8 @@ def lazy_names(text: str) -> frozenset[str]:
 
 def _ticked_off_by(function: Function) -> set[str]:
     """Return the private collections that list finished work, as in `if x not in _done: load(x); _done.add(x)`."""
-    tested, extended = set[str](), set[str]()
+    tested = set[str]()
+    extended = set[str]()
     does_work = False
     for node in ast.walk(function):
         match node:

@@ -549,7 +549,8 @@ class Controller:
         if batch.offset > self._consumer.offset:
             puts[store_schema.OFFSET] = str(batch.offset).encode()
         for run in batch.events:
-            state, events = batch.state(run), batch.events[run]
+            state = batch.state(run)
+            events = batch.events[run]
             for notice in (*sample_notices(state, events), *repeat_notices(state, events)):
                 self._surroundings.add(run, notice)
             self._surroundings.write(run, puts)

@@ -313,7 +313,8 @@ class CaseList(Mapping[str, Case]):
         total = totals[only]
         if search := search.strip().casefold():
             matching = [key for key in keys if self[key]._matches(search)]
-            keys, total = matching, len(matching)
+            keys = matching
+            total = len(matching)
         return CasePage([self[key] for key in islice(keys, start, start + size)], total)
 
     def _newest_keys(self, only: str) -> Iterable[str]:

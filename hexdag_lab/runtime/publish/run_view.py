@@ -236,7 +236,8 @@ class ProposalView:
         call = self._proposal.call
         if call is None:
             return None
-        step, correction = proposed_step(call), self._proposal.correction
+        step = proposed_step(call)
+        correction = self._proposal.correction
         if correction is None:
             return step
         arguments = step.arguments | correction.values

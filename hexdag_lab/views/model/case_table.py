@@ -197,7 +197,8 @@ def saved_cases(cases: CaseList) -> dict[str, Any]:
 
 def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[str, str]) -> list[ItemColumn]:
     """Return the columns of a page. Of the results, only those of the selected stage are shown at first."""
-    stage, sort = query["node"], query.get("sort", "")
+    stage = query["node"]
+    sort = query.get("sort", "")
     filled = dict.fromkeys(id_ for row in rows for id_, text in row["cells"].items() if text)
     filled.setdefault(sort)  # its empty cells may fill the page
 

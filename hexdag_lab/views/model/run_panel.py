@@ -310,7 +310,8 @@ def wave_progress(state: RunState) -> dict[str, Any]:
 
 
 def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
-    records, cases = with_stage_states(state).nodes, stage_counts(state)
+    records = with_stage_states(state).nodes
+    cases = stage_counts(state)
     states = {name: records[name].state for name in names}
     count = Counter(states.values())
     listed = heapq.nsmallest(MOST_NODES, names, key=lambda name: URGENCY.get(states[name], len(URGENCY)))

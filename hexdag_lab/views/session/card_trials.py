@@ -40,7 +40,8 @@ class CardTrials:
 
     def add_to(self, cards: Iterable[Any], view_of: Callable[[str], RunView]) -> None:
         """`view_of` takes the id of a run."""
-        known, self._made = self._made, {}
+        known = self._made
+        self._made = {}
         for card in cards:
             if card["state"] != "OPEN" or not (card["tried"] or card["is_of_queue"]):
                 continue

@@ -54,7 +54,8 @@ class CasePages:
             "notes": [],
             "is_queue": True,
         }
-        number, opened = query.get("opened"), None
+        number = query.get("opened")
+        opened = None
         try:
             self._fill(table, view, query)
             if number is not None and 0 <= number < queue.total:
@@ -141,7 +142,8 @@ class _CaseSelection:
 
     def keys(self, view: RunView, query: ItemQuery) -> list[str]:
         """Return the keys that match, in their order. Among equals, the newest comes first."""
-        queue, cases = queue_of(view.state), view.cases
+        queue = queue_of(view.state)
+        cases = view.cases
         sort = self.wanted.sort
         for number in self._changed(queue):
             self._found.pop(number, None)

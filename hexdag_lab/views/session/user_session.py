@@ -354,7 +354,8 @@ def _rate(user: UserSession, run: Run, m: messages.DoRate) -> str:
         return NOT_SIGNED_IN.format("rate a case")
     if not isinstance(run, Queue):
         return f"{run.id} is no queue, so it has no cases to rate"
-    case, value = run.cases.find(m["key"]), m["value"]
+    case = run.cases.find(m["key"])
+    value = m["value"]
     note = m.get("note", kept_note(case, value))
     expect = edited_expect(case, m.get("part"), m.get("texts")) if value == "bad" else None
     run.rate(case.key, value, note, expect, by=user.viewer, via=user.identity.via)

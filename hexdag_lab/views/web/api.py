@@ -306,7 +306,8 @@ class _Rate(_QueueHandler):
 
     def _rate(self) -> dict[str, Any]:
         asked = dict(json.loads(self.body))
-        queue, key = self.open_queue(str(asked["queue"])), asked["key"]
+        queue = self.open_queue(str(asked["queue"]))
+        key = asked["key"]
         queue.rate(key, asked["rating"], asked.get("note", ""), asked.get("expect"), by=self.agent, via=VIA)
         return {"case": self.case_data(queue.cases[key])}
 

@@ -201,7 +201,8 @@ class AttemptRunner:
         wanted = self._wanted(surroundings)
         held = self._held_modules(surroundings)
         if held is not None:  # code that two versions have in common must not share what it has imported
-            scope, files = f"{scope}/{surroundings}", held
+            scope = f"{scope}/{surroundings}"
+            files = held
         with self._lock:
             joins = bool(self._running)
             if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:

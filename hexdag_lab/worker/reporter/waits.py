@@ -202,7 +202,8 @@ class AttemptWaits:
             return
         roots = {ticket.activity.root for ticket in self.parked.values()}
         moved = [root for root in roots.union(self.idle) if root.has_moved]  # a hundred others may wait for days
-        before, idle = self.idle, dict(self.idle)
+        before = self.idle
+        idle = dict(self.idle)
         for root in moved:
             root.has_moved = False
             idle.pop(root, None)

@@ -59,7 +59,9 @@ class AppliedSettings:
             restore()
         for key in list(self._aside)[:-MAX_PUT_ASIDE]:
             del self._aside[key]
-        self._scope, self._wanted, self._files = scope, wanted, {}
+        self._scope = scope
+        self._wanted = wanted
+        self._files = {}
 
     def apply(self, files: bytes, say: Callable[[RunNotice], None]) -> None:
         """Set the wanted settings, and the state of the modules whose `files` came with an attempt's code."""

@@ -181,7 +181,8 @@ def for_sandbox(settings: Iterable[AssignedSetting]) -> tuple[AssignedSetting, .
 
 
 def _is_harmless(setting: AssignedSetting) -> bool:
-    value, name = pickle.loads(setting.data), setting.place.name
+    value = pickle.loads(setting.data)
+    name = setting.place.name
     if type(value) in (bool, int, float, type(None)):
         return not is_secret_name(name)
     if type(value) is not str or setting.is_secret or _OF_A_SERVER.search(str(setting.place._replace(module=""))):

@@ -91,7 +91,8 @@ def _is_needed(state: RunState, step: StepEntry) -> bool:
 
 
 def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
-    queue, ledger = queue_of(state), state.ledger
+    queue = queue_of(state)
+    ledger = state.ledger
     cases = [gather_case(state, key) for key in e.keys]
     archived = queue.archived
     for case in cases:

@@ -62,7 +62,8 @@ def merge_cell(
 
     `pulled` has the last that was written into a file. That is a base only for new edits, since a kernel may still
     have the old code, which must not undo the change."""
-    merge, head = CellMerge(), state.versions[-1]
+    merge = CellMerge()
+    head = state.versions[-1]
     refusals = [(proposal, content_after(state, proposal)) for proposal in turned_down]
     for part in _parts(cell, *state.versions):
         base = max(agreed.get(part, 1), _last_given(state, part))
@@ -111,7 +112,8 @@ def _parts(*contents: QueueContent | Version) -> list[str]:
 def _is_same(part: str, stored: QueueContent | Version, other: QueueContent | Version) -> bool:
     if part.startswith(INPUT):
         return part.removeprefix(INPUT) not in differing(stored.inputs, other.inputs)
-    old, new = stored.dag.entries.get(part), other.dag.entries.get(part)
+    old = stored.dag.entries.get(part)
+    new = other.dag.entries.get(part)
     if old is None or new is None:
         return old is new
     return set(old.wires) == set(new.wires) and same_node(old.spec, new.spec)

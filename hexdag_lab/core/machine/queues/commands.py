@@ -52,7 +52,9 @@ def add(step: Step, m: ms.AddCases) -> None:
 def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = False) -> list[str]:
     """Journal what is new about some cases, in one event. Return the new keys."""
     queue = queue_of(step.state)
-    new, taken, changed = [], [], []
+    new = []
+    taken = []
+    changed = []
     for key, case in {case.key: case for case in offered}.items():
         known = queue.case(key)
         if known is None:

@@ -31,7 +31,8 @@ def _with_cases(state: RunState, cases: Iterable[CaseRecord]) -> RunState:
 
 def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
     queue = queue_of(state)
-    rows, new = [], list[str]()
+    rows = []
+    new = list[str]()
     for offered in e.cases:
         case = queue.cases.get(offered.key)
         if case is None:
@@ -242,7 +243,8 @@ def _with_scope(case: CaseRecord, place: StepPlace) -> CaseRecord:
 def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunState:
     """A call that seemed lost may be charged anew, or not at all."""
     for id_ in ids:
-        old, new = before.ledger.entries.get(id_), state.ledger.entries.get(id_)
+        old = before.ledger.entries.get(id_)
+        new = state.ledger.entries.get(id_)
         entry = new or old
         if entry is None or not (entry.source.is_walker or entry.source.agent):
             continue

@@ -59,7 +59,8 @@ def walkers_of(state: RunState, version: int) -> list[Walker]:
 
 
 def _has_inputs(state: RunState, version: int) -> bool:
-    records, graph = records_of(state, version), graph_of(state, version)
+    records = records_of(state, version)
+    graph = graph_of(state, version)
     if not graph.stages or not all(records[name].passed for name in graph.needed):
         return False
     return capable(state, requirements_of(state, version))
@@ -103,7 +104,8 @@ def _ready_cases(state: RunState, versions: set[int]) -> Iterator[CaseRecord]:
 
 def next_cases(state: RunState, version: int) -> Iterator[CaseRecord]:
     """Yield the cases of a version whose turn it is. One that cannot be loaded keeps no room from the others."""
-    free, versions = room(state), waiting_versions(state)
+    free = room(state)
+    versions = waiting_versions(state)
     rivals = {other for other in versions if free is not None and not is_unloadable(state, other)}
     ready = islice(_ready_cases(state, rivals | (versions & {version})), free)
     return (case for case in ready if (case.version or state.version) == version)
@@ -121,7 +123,8 @@ def is_pool_full(state: RunState, now: float) -> bool:
 
 def _places_of(state: RunState, walker: Walker, now: float) -> int:
     """Return its even share. Or else the first walker would take all of a few long cases."""
-    queue, peers = queue_of(state), walkers_of(state, walker.version)
+    queue = queue_of(state)
+    peers = walkers_of(state, walker.version)
     is_late = any(not peer.at_once and now >= peer.submitted_at + JOIN_SECONDS for peer in peers)
     sharing = sum(bool(peer.at_once) and not peer.is_closing for peer in peers)
     if not (is_late or is_pool_full(state, now)):

@@ -179,7 +179,9 @@ class QueueState(NamedTuple):
     def with_cases(self, cases: Iterable[CaseRecord]) -> QueueState:
         """Return the table with new or changed rows, and with its counts and lists up to date."""
         rows = {case.key: case for case in cases}
-        queue, counts, fresh = self, Counter(dict(self.counts.items())), []
+        queue = self
+        counts = Counter(dict(self.counts.items()))
+        fresh = []
         for key, case in rows.items():
             old = self.cases.get(key)
             counts.update(_counted_as(case))
@@ -188,7 +190,8 @@ class QueueState(NamedTuple):
                 queue = queue._with_holder(old, case)
             if _is_fresh(case) and not _is_fresh(old):
                 fresh.append(((case.number,), key))
-        table, heap = self.cases.update(rows), push(self.fresh, fresh)
+        table = self.cases.update(rows)
+        heap = push(self.fresh, fresh)
         # A heap can only lose its first entry, so the others go when they get there.
         while heap is not None and not _is_fresh(table.get(heap.first[1])):
             _, heap = pop(heap)
@@ -201,7 +204,8 @@ class QueueState(NamedTuple):
         walker = self.walkers.get(str(old.walker or new.walker))
         if walker is None or (old.walker, old.state) == (new.walker, new.state):
             return self
-        cases, running = walker.cases - {new.key}, walker.running - {new.key}
+        cases = walker.cases - {new.key}
+        running = walker.running - {new.key}
         if new.walker:
             cases |= {new.key}
         if new.state == "running":

@@ -86,7 +86,8 @@ def shared_question(current: ScopePass, doubt: Doubt) -> Question | None:
     """Return the open or answered question that covers a doubt, if another call has had it first."""
     if not doubt.covers_all:
         return None
-    state, cause = current.state, _cause_of(current, doubt)
+    state = current.state
+    cause = _cause_of(current, doubt)
     same = (each for each in state.questions.values() if (each.node, each.ask.cause) == (current.node, cause))
     return next((each for each in same if each.by or each.id in state.steps.awaited), None)
 

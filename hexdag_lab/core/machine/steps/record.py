@@ -292,7 +292,8 @@ class StepRecord(NamedTuple):
 
     def with_entry(self, entry: StepEntry) -> StepRecord:
         """Return the record with a new or changed entry, and with its lists up to date."""
-        record, running = self._without_wait(entry.id), self.running
+        record = self._without_wait(entry.id)
+        running = self.running
         if entry.state == "waiting" and not entry.intent.ends_attempt:
             record = record._with_wait(entry)
         if entry.state == "running" and entry.intent.kind == "action":
