@@ -59,8 +59,8 @@ def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -
         requests = tuple(ballot for ballot in ballots if ballot.choice is Choice.REQUEST_CHANGES)
         if (test := ended_test(state, proposal.id)) is not None:
             votes.append(f"its test, which `proposal` shows, says {framed(test.headline, REVIEWER)}")
-            of_test = [one for one in requests_for(state, proposal) if one.by == REVIEWER]
-            requests += tuple(Ballot(Choice.REQUEST_CHANGES, one.text, one.by) for one in of_test)
+            of_test = [request for request in requests_for(state, proposal) if request.by == REVIEWER]
+            requests += tuple(Ballot(Choice.REQUEST_CHANGES, request.text, request.by) for request in of_test)
         return OutcomeText(False, misfit, "; ".join([text, *votes]), requests)
     plain = votes and proposal.state is ProposalState.APPLIED  # the votes say why
     why = "" if plain else f": {framed(why_of(proposal), 'the lab')}"

@@ -77,7 +77,7 @@ def facts_of(code: Any, setup: Any, is_copied: Callable[[ObjectPart], bool], reb
             continue
         for part in parts:
             fact = _fact_of(root.name, part, with_state=id(root.value) in rebuilt)
-            if fact and (fact.kind == "tool" or configured.isdisjoint(id(one.value) for one in part.holders())):
+            if fact and (fact.kind == "tool" or configured.isdisjoint(id(holder.value) for holder in part.holders())):
                 facts.append(_with_source(fact))
     return facts
 
@@ -182,17 +182,17 @@ def _differences(facts: list[Fact], copy: dict[str, ObjectPart]) -> Iterator[Cop
     lost_state = []
     for fact in facts:
         part = copy.get(fact.path)
-        found = None if part is None else _fact_of(fact.variable, part, with_state=True)
-        if found == fact._replace(source=""):
+        copied = None if part is None else _fact_of(fact.variable, part, with_state=True)
+        if copied == fact._replace(source=""):
             continue
         if fact.kind == "tool":
-            yield from _tool_differences(fact, found, copy)
+            yield from _tool_differences(fact, copied, copy)
         elif part is None or any(id(holder.value) in _handed_over for holder in part.holders()):
             continue
         elif fact.kind == "state":
             lost_state.append(f"`{fact.path}`")
-        elif found is not None or part.value is None:
-            yield _setting_difference(fact, part, _NONE if found is None else found.shown)
+        elif copied is not None or part.value is None:
+            yield _setting_difference(fact, part, _NONE if copied is None else copied.shown)
     if lost_state:
         text = f"it is built again, without what has changed {first_few(lost_state, 3)} since"
         yield CopyDifference(f"{text}. If the node needs that, {advise_setup(facts[0].variable)}", is_fatal=False)

@@ -417,8 +417,8 @@ def _open_questions(
         if any(rec.state is NodeState.SUSPENDED and rec.waits_for == id_ for rec in records):
             ids.add(id_)
     asked = filter(None, map(questions.get, ids))
-    found = sorted((question for question in asked if not question.by), key=lambda question: question.number)
-    return _OpenQuestions(found, [question.due for question in found if question.due is not None])
+    unanswered = sorted((question for question in asked if not question.by), key=lambda question: question.number)
+    return _OpenQuestions(unanswered, [question.due for question in unanswered if question.due is not None])
 
 
 @last_answer

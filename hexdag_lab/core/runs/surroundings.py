@@ -51,7 +51,7 @@ class Surroundings:
         """Return what is needed to compare these surroundings with others. `imports`: a node's own modules."""
         variables = [_mark(name, value) for name, value in self.environment.items()]
         settings = [_mark(key, value) for values in self.settings.values() for key, value in values.items()]
-        settings += [_mark(str(one.place), one.data) for one in self.assigned]
+        settings += [_mark(str(setting.place), setting.data) for setting in self.assigned]
         settings += [_mark("import", name) for name in imports]
         return WorkerSurroundings(self.directory, tuple(self.environment), (*variables, *settings))
 
@@ -67,8 +67,12 @@ class Surroundings:
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
                 yield _missing_settings(library, names)
-        needed = [one for one in self.assigned if one.needs_own_worker and not _is_made_there(one, found)]
-        yield from lost_settings(one.place for one in needed if _mark(str(one.place), one.data) not in found.marks)
+        needed = [
+            setting for setting in self.assigned if setting.needs_own_worker and not _is_made_there(setting, found)
+        ]
+        yield from lost_settings(
+            setting.place for setting in needed if _mark(str(setting.place), setting.data) not in found.marks
+        )
 
     def not_copied(self) -> Iterator[RunNotice]:
         """Yield a notice for the settings that even the lab's own workers lack."""

@@ -27,8 +27,8 @@ def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> 
 
 
 def load_last_call(connection: Connection, name: str) -> LastCall:
-    found = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
-    saved = {} if found is None else json.loads(found.data)
+    stored = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
+    saved = {} if stored is None else json.loads(stored.data)
     return LastCall({}, "", {})._replace(**saved)
 
 

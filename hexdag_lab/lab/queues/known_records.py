@@ -48,20 +48,20 @@ class KnownRecords:
     def drop_rekeyed(self, offered: list[NewCase], records: Mapping[str, Any], fields: KeyFields) -> list[NewCase]:
         """Leave out the records that are only new because their key has other fields now. They would act again."""
         earlier = self._earlier_fields(fields) if fields and self.queue.total else set()
-        found = {}
+        old_keys = {}
         for case in offered:
             record = records[case.key]
             if (row := self.queue.under_shorter_key(case)) and _guess_fields(record, case.key):
-                found[case.key] = row.key
+                old_keys[case.key] = row.key
             elif earlier and self.queue.case(case.key) is None:
                 rows = filter(None, (self.queue.case(_key_of(record, each)) for each in earlier))
                 if same := [row.key for row in rows if self._is_same_case(row, record, fields)]:
-                    found[case.key] = same[0]
-        if found:
-            keys = first_few([f"{new} as {old}" for new, old in found.items()], MAX_NAMED)
+                    old_keys[case.key] = same[0]
+        if old_keys:
+            keys = first_few([f"{new} as {old}" for new, old in old_keys.items()], MAX_NAMED)
             text = f"queue {self.name} has these records under other keys, and does not run them again: {keys}"
             warn_user(f"{text}. To record their new keys, add them with done=True (--done in a terminal)", UserWarning)
-        return [case for case in offered if case.key not in found]
+        return [case for case in offered if case.key not in old_keys]
 
     def _earlier_fields(self, fields: KeyFields) -> set[KeyFields]:
         """Keys from a poll or a dict name no fields, so the oldest and the newest case have to show them."""

@@ -78,7 +78,7 @@ def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
         else:
             return "tool"
     if name not in stages:
-        known = f"Its tools with @hx.tool are: {_listed(tools)}. Its stages are: {_listed(stages)}"
+        known = f"Its tools with @hx.tool are: {_list_names(tools)}. Its stages are: {_list_names(stages)}"
         raise SchemaError(
             f"expect names {name!r}, which is no tool and no stage of queue {case.run_state.run}. {known}"
         )
@@ -108,7 +108,7 @@ def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> 
     known.update(parameter.name for parameter in parameters)
     takes_any = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters)
     if known and unknown - known and not takes_any:
-        raise SchemaError(f"expect: {tool} has no argument {min(unknown - known)!r}. It has: {_listed(known)}")
+        raise SchemaError(f"expect: {tool} has no argument {min(unknown - known)!r}. It has: {_list_names(known)}")
 
 
 def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspect.Parameter]:
@@ -139,13 +139,13 @@ def _check_fields(what: str, wanted: Any, examples: list[Any]) -> None:
         return
     records = [example for example in examples if isinstance(example, dict)]
     if not records:
-        raise SchemaError(f"expect: {what} has no fields, so no {_listed(wanted)}; give the whole value instead")
+        raise SchemaError(f"expect: {what} has no fields, so no {_list_names(wanted)}; give the whole value instead")
     known = {name for record in records for name in record}
     for name, inner in wanted.items():
         if name not in known:
-            raise SchemaError(f"expect: {what} has no field {name!r}. It has: {_listed(known)}")
+            raise SchemaError(f"expect: {what} has no field {name!r}. It has: {_list_names(known)}")
         _check_fields(f"{name} in {what}", inner, [record.get(name) for record in records])
 
 
-def _listed(names: Collection[str]) -> str:
+def _list_names(names: Collection[str]) -> str:
     return ", ".join(sorted(names)) or "none"

@@ -111,4 +111,6 @@ def _is_polling(state: RunState, start: RunState) -> bool:
 def _are_agents_busy(state: RunState) -> bool:
     if has_busy_agents(state) or unanswered(state):
         return True
-    return any(one.state is ProposalState.CHECKING or missing_votes(one) for one in state.open_proposals())
+    return any(
+        proposal.state is ProposalState.CHECKING or missing_votes(proposal) for proposal in state.open_proposals()
+    )

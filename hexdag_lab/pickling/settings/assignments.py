@@ -294,13 +294,13 @@ def _peek(value: Any, place: SettingPlace) -> Any:
     """Follow a path to a function or method, without running a property."""
     for step in map(str, place.path):
         member = getattr(type(value), step, None)
-        found = attributes_of(value).get(step)
-        if type(found) is classmethod:
-            value = MethodType(found.__func__, value)
-        elif found is None and type(member) is FunctionType:
+        attribute = attributes_of(value).get(step)
+        if type(attribute) is classmethod:
+            value = MethodType(attribute.__func__, value)
+        elif attribute is None and type(member) is FunctionType:
             value = MethodType(member, value)
         else:
-            value = found
+            value = attribute
     return value
 
 

@@ -217,8 +217,8 @@ def _filled_by(function: Function) -> Iterator[str]:
     declared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
     for node in nodes:
         if isinstance(node, ast.Assign) and given.isdisjoint(name.id for name in name_nodes(node.value)):
-            targets = [one for target in node.targets for one in getattr(target, "elts", [target])]
-            shared = [one for one in targets if not isinstance(one, ast.Name) or one.id in declared]
+            targets = [element for target in node.targets for element in getattr(target, "elts", [target])]
+            shared = [element for element in targets if not isinstance(element, ast.Name) or element.id in declared]
             yield from filter(None, map(_last_name, shared))
 
 

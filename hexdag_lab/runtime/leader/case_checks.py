@@ -89,7 +89,7 @@ class _CaseChecker:
 
     def _check_some(self, state: RunState, column: CheckColumn) -> tuple[tuple[int, CaseCheck], ...]:
         """The newest cases come first, because people look at those."""
-        self._due = self._due or _untested(state, column)
+        self._due = self._due or _untested_numbers(state, column)
         context = grading_context(state, self._shipping, self._send)
         end = time.monotonic() + BATCH_SECONDS
         checks: list[tuple[int, CaseCheck]] = []
@@ -126,7 +126,7 @@ class _CaseChecker:
         return self._shipping.load_function(self._test.code)
 
 
-def _untested(state: RunState, column: CheckColumn) -> deque[int]:
+def _untested_numbers(state: RunState, column: CheckColumn) -> deque[int]:
     """The count ends the scan before the cases that still wait."""
     queue = queue_of(state)
     numbers = chain(column.numbers_with(UNTESTED), range(len(column.marks), queue.total))

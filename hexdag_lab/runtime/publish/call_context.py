@@ -36,7 +36,7 @@ def conversation_in(case: Case, stage: str) -> list[ChatMessage]:
     """Return the messages of a case in one stage, each once."""
     entries = case.run_state.ledger.entries.values()
     return _messages_of(
-        case_view(case), [one for one in entries if (one.source.node, one.source.item) == (stage, case.key)]
+        case_view(case), [call for call in entries if (call.source.node, call.source.item) == (stage, case.key)]
     )
 
 

@@ -338,8 +338,8 @@ class CaseList(Mapping[str, Case]):
         """Return the results of one stage by key.
 
         :meta private:"""
-        found = ((case, case._kept_results().get(stage)) for case in self.values())
-        return {case.key: case._read(kept) for case, kept in found if kept is not None}
+        kept_results = ((case, case._kept_results().get(stage)) for case in self.values())
+        return {case.key: case._read(kept) for case, kept in kept_results if kept is not None}
 
     def to_pandas(self) -> Any:
         """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.

@@ -810,11 +810,11 @@ def actions_in(view: RunView, *, previews: bool) -> list[RecordedStep]:
     """Return the actions that have really run, in their order, with those of archived cases."""
     queue = view.state.queue
     archived = () if queue is None else (case_view(view.cases[key]) for key in queue.archived)
-    found = []
+    actions = []
     for part in chain(archived, [view]):
         entries = part.state.steps.entries
-        found += [(entries[step.id].seq, step) for step in _reader_for(part, previews=previews).actions()]
-    return [step for _, step in sorted(found, key=lambda pair: pair[0])]
+        actions += [(entries[step.id].seq, step) for step in _reader_for(part, previews=previews).actions()]
+    return [step for _, step in sorted(actions, key=lambda pair: pair[0])]
 
 
 def hides_result(view: RunView, name: str) -> bool:

@@ -147,9 +147,11 @@ def edited_expect(case: Case, id_: str | None, texts: Mapping[str, str] | None) 
     parts[id_] = part._replace(expected=None if texts is None else _typed_fields(part, texts))
     if not part.stage and texts == {}:
         del parts[id_]
-    alike = [one for one in parts.values() if one.name == part.name and (one.number is None) == (part.number is None)]
+    alike = [
+        other for other in parts.values() if other.name == part.name and (other.number is None) == (part.number is None)
+    ]
     expect.pop(part.name, None)
-    if any(one.expected != {} for one in alike):
+    if any(other.expected != {} for other in alike):
         expect[part.name] = _expected_of(alike)
     return expect
 

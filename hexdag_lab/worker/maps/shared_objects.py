@@ -86,7 +86,7 @@ class SharedObjects:
         return 0 < count < len(messages) and messages[count - 1] is last
 
     def _has_own_key(self, part: ObjectPart) -> bool:
-        return any(one.path.endswith("]") and one.path not in self._known for one in (part, *part.holders()))
+        return any(holder.path.endswith("]") and holder.path not in self._known for holder in (part, *part.holders()))
 
     def _has_changed(self, part: ObjectPart) -> bool:
         content = _content(part.value)

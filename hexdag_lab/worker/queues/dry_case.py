@@ -107,12 +107,12 @@ class DryCase:
         case = playback.as_case(self.row)
         try:
             run = self._grade(case, link, world)
-            made = _store(case, run, link)
+            stored_run = _store(case, run, link)
         except Exception as error:  # loading a test runs the user's code
-            made = StoredRun(CaseRun("not_checked", f"it could not be graded: {failure_of(error)}"))
-        run = replace(made.run, price=self._price(), paid=case.row.cost, has_read_today=playback.has_read_today)
+            stored_run = StoredRun(CaseRun("not_checked", f"it could not be graded: {failure_of(error)}"))
+        run = replace(stored_run.run, price=self._price(), paid=case.row.cost, has_read_today=playback.has_read_today)
         planned = self._recording.planned
-        return replace(made, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
+        return replace(stored_run, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
 
     def _grade(self, case: WholeCase, link: LabLink, world: Services) -> CaseRun:
         recording, task, row = self._recording, self._task, case.row

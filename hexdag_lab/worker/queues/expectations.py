@@ -115,9 +115,9 @@ def _against_calls(tool: str, wanted: Any, run: FinishedCase, recorded: Finished
         yield CaseCheck(False, f"the number of calls of {tool} is {len(calls)}, not {len(wanted)}")
         return
     for arguments in sorted(wanted, key=len, reverse=True):
-        found = [list(_differences(tool, arguments, call.arguments, may_reword=False)) for call in calls]
-        closest = min(found, key=lambda problems: (any(each.passed is False for each in problems), len(problems)))
-        call = calls.pop(found.index(closest))
+        mismatches = [list(_differences(tool, arguments, call.arguments, may_reword=False)) for call in calls]
+        closest = min(mismatches, key=lambda problems: (any(each.passed is False for each in problems), len(problems)))
+        call = calls.pop(mismatches.index(closest))
         if closest and not call.is_whole:
             yield CaseCheck(None, f"the arguments of {tool} are not stored in full")
         else:

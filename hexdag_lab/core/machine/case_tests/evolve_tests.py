@@ -23,7 +23,7 @@ def _with_test(state: RunState, test: PastCaseTest) -> RunState:
     return state._replace(case_tests=state.case_tests._replace(recent=recent))
 
 
-def _started(state: RunState, e: ev.CaseTestStarted) -> RunState:
+def _start_test(state: RunState, e: ev.CaseTestStarted) -> RunState:
     tests = state.case_tests
     test = tests.of(e.proposal)
     if test is None or why_outdated(state, test):
@@ -62,7 +62,7 @@ def _job_changed(state: RunState, e: ev.CaseJobChanged) -> RunState:
     return _with_test(state, test._replace(job=None))
 
 
-def _charged(state: RunState, e: ev.CaseTestCharged) -> RunState:
+def _charge_test(state: RunState, e: ev.CaseTestCharged) -> RunState:
     test = state.case_tests.latest(e.test)
     assert test.job is not None
     cost = sum(e.costs.values(), FREE)
@@ -106,9 +106,9 @@ def _ended(state: RunState, e: ev.CaseTestEnded) -> RunState:
 
 
 CASE_TESTS: dict[type, Callable[[RunState, Any], RunState]] = {
-    ev.CaseTestStarted: _started,
+    ev.CaseTestStarted: _start_test,
     ev.CaseJobChanged: _job_changed,
-    ev.CaseTestCharged: _charged,
+    ev.CaseTestCharged: _charge_test,
     ev.CaseTested: _case_tested,
     ev.CaseTestEnded: _ended,
 }

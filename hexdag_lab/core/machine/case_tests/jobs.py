@@ -117,10 +117,10 @@ def proposed_state(state: RunState, test: PastCaseTest) -> RunState | None:
     """Return the run with a proposal applied, and with the shared results that its test has made."""
     if (then := state_if_applied(state, test.proposal, WHOLE_PROPOSAL)) is None:
         return None
-    made = {}
+    new_records = {}
     for name, result in test.shared.items():
-        made[name] = NodeRecord(NodeState.SKIPPED if result is None else NodeState.SUCCEEDED, result=result)
-    return then._replace(nodes=then.nodes.update(made))
+        new_records[name] = NodeRecord(NodeState.SKIPPED if result is None else NodeState.SUCCEEDED, result=result)
+    return then._replace(nodes=then.nodes.update(new_records))
 
 
 def _next_shared_node(state: RunState) -> str | None:

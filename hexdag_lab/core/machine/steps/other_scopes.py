@@ -92,11 +92,11 @@ def _unanswered(announced: AnnouncedStep) -> OtherScopes:
 
 def _actions_of(announced: AnnouncedStep, others: OtherScopes) -> tuple[str, ...]:
     state = announced.step.state
-    found = [entry for item in others.items for entry in actions_in(state, announced.node, item)]
+    actions = [entry for item in others.items for entry in actions_in(state, announced.node, item)]
     for node in (*others.nodes, *others.moves.values()):
         entries = (entry for root in state.steps.of_node(node).acted for entry in actions_in(state, node, root))
-        found += (entry for entry in entries if node in others.nodes or entry.intent.name == announced.intent.name)
-    return tuple(entry.id for entry in sorted(found, key=lambda entry: entry.seq))
+        actions += (entry for entry in entries if node in others.nodes or entry.intent.name == announced.intent.name)
+    return tuple(entry.id for entry in sorted(actions, key=lambda entry: entry.seq))
 
 
 def _gone_items(state: RunState, node: str, intent: StepIntent) -> Iterable[str]:

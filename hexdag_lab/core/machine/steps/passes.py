@@ -260,13 +260,13 @@ class ScopePass(NamedTuple):
         """Return the requests of earlier attempts inside its tools, except in the call with this key."""
         own = self.tool(key)
         inside = f"{self.place.scope}/"
-        found = []
+        unclaimed = []
         for entry in self._waiting():
             scope = entry.intent.place.scope
             is_earlier = entry.node == self.node and entry.pass_id[:2] < self.scope.pass_id[:2]
             if is_earlier and scope.startswith(inside) and not (own and scope.startswith(inside + own.call)):
-                found.append(entry)
-        return found
+                unclaimed.append(entry)
+        return unclaimed
 
     def _waiting(self) -> Iterable[StepEntry]:
         if self.place.stage:  # a thousand other cases may wait
