@@ -13,7 +13,7 @@ from ..core.base.errors import HexdagError
 from ..core.base.secrets import masked_text
 from ..core.base.wording import counted, dollars
 from ..core.evidence.case_summary import CasesSummary
-from ..core.machine.case_tests.review import ended_test, still_bad
+from ..core.machine.case_tests.review import ended_test
 from ..runtime.agents.prompts import find_bad_cases
 from ..runtime.publish.call_context import actions_in, conversation_in, is_private_stage
 from ..runtime.publish.cases import Case
@@ -71,7 +71,7 @@ def tested_text(view: RunView, proposal: str, stages: Collection[str]) -> list[s
         return [NO_TEST]
     parts = ["\n".join([ABOUT_TEST, *_test_lines(test)])]
     kinds = dict.fromkeys(test.broken, "A case that it breaks")
-    kinds |= dict.fromkeys(still_bad(test), "A bad case that is still wrong")
+    kinds |= dict.fromkeys(test.still_bad, "A bad case that is still wrong")
     kinds |= {key: "A bad case that only a reader can judge" for key in test.to_read if key not in kinds}
     for key in list(kinds)[:MAX_TESTED] if stages else ():
         for side in ("current", "proposed"):

@@ -157,3 +157,19 @@ def test_the_exact_risks_of_repeated_tests_add_up_to_less_than_five_percent():
                     break
                 risk += chance * comb(differing, wins)
     assert 0.01 < risk < 0.05
+
+
+def test_the_headline_counts_a_bad_case_that_is_still_wrong():
+    test = summary(["WWWW/RRRR", "W/W"], "bad")
+    assert test.headline == "Fixes 1 rated case, and breaks none. Still wrong: 1 bad case."
+    assert (test.rows[0].label, test.rows[0].proposed) == ("right, of 2 cases rated bad", 1)
+
+
+@pytest.mark.parametrize(("amounts", "sums"), [([0.3, "0.30"], [(0.6, 1.2)]), ([0.1, 0.2], []), ([None], [(0.6, 0)])])
+def test_amounts_are_summed_where_they_differ_and_ids_are_not(amounts, sums):
+    def payments(amounts):
+        return tuple(ActionCall("pay", {"order": 7, "amount": amount}, str(amount)) for amount in amounts)
+
+    test = with_runs(summary(["+/+", "+/+"]), "current", actions=payments([0.3]))
+    test = with_runs(test, "proposed", actions=payments(amounts))
+    assert [(row.current, row.proposed) for row in test.rows if row.kind == "sum"] == sums

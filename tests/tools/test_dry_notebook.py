@@ -69,6 +69,14 @@ def test_a_day_of_edits_has_no_write_and_no_decision(notebook, model):
     assert (notebook.get("run.actions"), lines("book")) == ([], [])
 
 
+@pytest.mark.parametrize(("options", "stale"), [("dry_run=True", []), ("", ["limit"])])
+def test_an_edit_in_another_cell_runs_at_once_only_in_a_dry_run(notebook, options, stale):
+    notebook.live(options)
+    notebook.cells("LIMIT = 1", "@hx.node\ndef limit():\n    return LIMIT", "run.wait(60)", "LIMIT = 2")
+    assert list(notebook.get("run.stale")) == stale
+    assert stale or notebook.get("run.wait(60)")["limit"] == 2
+
+
 @pytest.mark.filterwarnings("ignore:send_mail has not run")
 def test_an_action_in_a_plain_cell_is_refused_while_a_dry_run_follows(notebook):
     notebook.live("dry_run=True")

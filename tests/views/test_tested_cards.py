@@ -57,6 +57,7 @@ def test_a_card_follows_its_test_from_the_offer_until_it_is_outdated(shop):
         assert (card["offers"], card["test"]["rows"], card["test"]["tone"]) == ([], [], "")
         may_answer.set()
         card = card_when(screen, proposal, "ended")
+        assert card["test"]["verdict"].startswith("Verdict on unrated cases: ")
         bad = card["test"]["rows"][0]
         assert (bad["current"], bad["proposed"], bad["tone"], bad["keys"]) == ("0", "1", "ok", ["bad"])
         assert card["offers"][0]["label"].startswith("Test 4 more, about $")

@@ -10,15 +10,16 @@ from functools import cached_property
 from typing import Literal, NamedTuple
 
 from ..base.wording import counted, listed
-from ..runs.action_diff import ActionChange, diff_actions
+from ..runs.action_diff import ActionChange, amounts_in, diff_actions
 from ..runs.case_runs import CaseRun, ComparedCase
 from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
 from .figures import HoldoutVerdict
 from .verdict_rule import Ruling
 
 MIN_USES = 3  #: right cases that call a tool, so that its absence on the other side is hardly chance
+SUM_DIGITS = 6  #: further ones are the noise of adding floats
 
-ComparedKind = Literal["bad", "good", "test", "judge", "calls"]
+ComparedKind = Literal["bad", "good", "test", "judge", "calls", "sum"]
 
 
 class ComparedRow(NamedTuple):
@@ -32,8 +33,8 @@ class ComparedRow(NamedTuple):
     kind: ComparedKind
     name: str
     label: str
-    current: int
-    proposed: int
+    current: float
+    proposed: float
     keys: tuple[str, ...]
     differing: tuple[str, ...]
     note: str = ""
@@ -96,6 +97,12 @@ class CasesSummary:
         """The bad cases without `expect`, which only a person can judge."""
         bad = (case for case in self._paired if case.role == "bad")
         return [case.key for case in bad if all(run.meets_rating is None for run in case.current + case.proposed)]
+
+    @property
+    def still_bad(self) -> list[str]:
+        """The bad cases that were wrong in each run as proposed."""
+        bad = [case.key for case in self.cases if case.role == "bad" and case.key not in self.to_read]
+        return [key for key in bad if self.tallies[key].status == "same" and not any(self.tallies[key].proposed)]
 
     @property
     def other_results(self) -> list[str]:
@@ -168,6 +175,8 @@ class CasesSummary:
         text = f"Fixes {self._count(self.fixed) or 'no case'}, and breaks none."
         if self.broken:
             text = f"Breaks {self._count(self.broken)}, and fixes {self._count(self.fixed) or 'none'}."
+        if self.still_bad:
+            text += f" Still wrong: {counted(len(self.still_bad), 'bad case')}."
         if self.not_checked:
             text = f"{len(self.not_checked)} of {total} cases could not be checked. {text}"
         if self._missed_tools:
@@ -226,7 +235,7 @@ class CasesSummary:
 
     def _rated_row(self, role: Literal["bad", "good"]) -> ComparedRow:
         cases = [case for case in self.cases if case.role == role and case.key not in self.to_read]
-        label = f"{counted(len(cases), 'case')} rated {role} {'is' if len(cases) == 1 else 'are'} right"
+        label = f"right, of {counted(len(cases), 'case')} rated {role}"
         row = _count_row(role, "", label, cases, is_right)
         statuses = Counter(self.tallies[key].status for key in row.keys)
         return row._replace(note=_spell({"varying": statuses["varies"], "not checked": statuses["not_checked"]}))
@@ -250,6 +259,15 @@ class CasesSummary:
         in_group = _tools_in(run for case in cases for run in case.current[:1] + case.proposed[:1])
         for tool in sorted(_tools_in(run for case in self._paired for run in (case.current[0], case.proposed[0]))):
             yield self._call_row(tool, cases if tool in in_group else self.cases)
+            runs = [run for case in self._paired for run in (case.current[0], case.proposed[0])]
+            amounts = amounts_in([call for run in runs for call in run.actions], tool)
+            sums = (self._sum_row(tool, argument) for argument in sorted(amounts))
+            yield from (row for row in sums if row.current != row.proposed)
+
+    def _sum_row(self, tool: str, argument: str) -> ComparedRow:
+        label = f"total {argument} of {tool} in {counted(len(self._paired), 'case')}"
+        row = _count_row("sum", tool, label, self._paired, lambda _, run: amounts_in(run.actions, tool)[argument])
+        return row._replace(current=round(row.current, SUM_DIGITS), proposed=round(row.proposed, SUM_DIGITS))
 
     def _call_row(self, tool: str, cases: Sequence[ComparedCase]) -> ComparedRow:
         label = f"calls of {tool} in {self._name_group(cases)}"
@@ -272,7 +290,7 @@ def _count_row(
     name: str,
     label: str,
     cases: Sequence[ComparedCase],
-    count: Callable[[ComparedCase, CaseRun], int],
+    count: Callable[[ComparedCase, CaseRun], float],
 ) -> ComparedRow:
     paired = [case for case in cases if _is_paired(case)]
     current = {case.key: count(case, case.current[0]) for case in paired}

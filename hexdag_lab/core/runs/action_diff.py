@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import product
@@ -21,6 +21,9 @@ _ADDRESS = re.compile(r"@\w|://|^[~.]*/\w|^#[a-z]|\w\w\.[a-z]{2}|:\\")
 #: With its sign, or with the letters of an id such as "O-17".
 _NUMBER = re.compile(r"(?<!\w)(?:[A-Za-z]+[-_]|-)?\w*\d\w*(?:[-.,:/]\d+)*%?")
 _CURRENCY = re.compile(r"[$€£¥₹]")
+#: A number is as often an id, so it counts as an amount only under such a name.
+_AMOUNT = re.compile(r"(?i)(?:amount|total|price|cost|quantity|(?:^|_)(?:qty|sum|fee|cents|dollars|usd|euros?))$")
+_DECIMAL = re.compile(r"-?\d{1,18}(\.\d+)?")
 #: JSON, SQL and shell commands have blanks too, but each of their words counts.
 _CODE = re.compile(
     r"\A\s*(?:[\[{]+\s*\"|SELECT\s|[a-z][\w ]{0,30} --?[a-z]"
@@ -60,6 +63,15 @@ def diff_actions(before: Sequence[ActionCall], after: Sequence[ActionCall]) -> l
     for tool in dict.fromkeys(call.tool for call in (*old, *new)):
         changes += _diff_tool([call for call in old if call.tool == tool], [call for call in new if call.tool == tool])
     return sorted(changes, key=lambda change: change.change == "text")
+
+
+def amounts_in(calls: Sequence[ActionCall], tool: str) -> defaultdict[str, float]:
+    """Return the sum of each argument of a tool that looks like an amount."""
+    sums = defaultdict[str, float](int)
+    for name, value in (pair for call in calls if call.tool == tool for pair in call.arguments.items()):
+        if _AMOUNT.search(name) and _DECIMAL.fullmatch(str(value)):
+            sums[name] += float(value)
+    return sums
 
 
 def _without_equal(calls: Sequence[ActionCall], others: Sequence[ActionCall]) -> list[ActionCall]:

@@ -496,10 +496,13 @@ class LiveGraph(FollowingRun):
         in_place = self._inputs.changed if self._inputs else ()  # like a changed constant, this only marks results
         inputs = readers(state.dag, state.inputs, found.change)
         inputs_changed = {node for node, name in inputs.items() if node in self.defined and name not in in_place}
+        wanted = self._wanted | inputs_changed
+        if state.dry_run:  # an agent's prompt and tools are mostly in other cells than its node
+            wanted.update(found.change.changed)
         return refresh(
             state,
             found.change,
-            wanted=self._wanted | inputs_changed,
+            wanted=wanted,
             edited=found.edited,
             retried=self._retried,
             undefined=set(self._lacking()[0]),

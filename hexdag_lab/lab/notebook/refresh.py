@@ -92,6 +92,8 @@ def refresh(
     work = {name: _seconds(records[name], now) for name in again}
     for name in again & replaced:
         work[name] = max(work[name], _seconds_for_all_items(state, name, records[name]))
+    if state.dry_run:  # time spent waiting for a model is guarded by its price
+        work = {name: took for name, took in work.items() if not state.ledger.account(name).totals.cost}
     seconds = sum(work.values())
     if seconds >= most_seconds:
         held |= {name: _cost(dag, name, work) for name in sorted(first - failed)}

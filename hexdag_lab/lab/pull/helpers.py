@@ -11,6 +11,7 @@ from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
 
+from ...core.base.wording import listed
 from ...core.dag.code.proposed_text.statements import BUILTINS, statement_of, statements_in
 from ...core.dag.code.source.pieces import Piece, is_plain_value
 from ...core.dag.code.source.text_nodes import is_text
@@ -167,6 +168,9 @@ class Helpers:
             if len(bound_by(place.node)) > 1 or isinstance(place.node, ast.Import | ast.ImportFrom):
                 raise MergeConflict(f"the run has a different {piece.name} from {place.where}; remove it there")
             space.project = overwritten(space.project, place, piece.text)
+            lost = sorted(global_names(place.text) - global_names(piece.text))
+            if lost and piece.by_value and history.last.spec.code.has_new_prompt:
+                space.notes.append(f"{piece.name} becomes plain text, and no longer uses {listed(lost)}")
         else:
             is_unread = _is_imported_for_effect(piece, history)
             self._add(history.name, piece._replace(text=f"{piece.text}  # noqa: F401") if is_unread else piece, file)

@@ -74,6 +74,15 @@ def test_a_new_prompt_is_sent_pulled_and_reverted(lab, file, name):
         assert "import os" not in file.read_text("utf-8")
 
 
+def test_a_pull_says_that_a_prompt_loses_its_placeholder(lab, file, monkeypatch):
+    code = 'FIRM = "Acme"\nSTYLE = f"Sum it up for {FIRM}. "' + STAGE.format("", "", "STYLE")
+    monkeypatch.setitem(DESKS, "filled", DESKS["summaries"]._replace(code=code))
+    with rated_desk(lab, "filled", file) as desk:
+        apply_fix(desk)
+        with pytest.warns(UserWarning, match="STYLE becomes plain text, and no longer uses FIRM"):
+            desk.pull(file)
+
+
 def test_a_node_that_was_proposed_as_text_gets_a_new_prompt(desk):
     proposal = desk.rewrite("solve", "async def solve(ticket):\n    return (await agent.run(ticket)).output.upper()")
     proposal.vote(ME, "approve")

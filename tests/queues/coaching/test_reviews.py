@@ -6,6 +6,7 @@ import threading
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.case_tests.start import choose_cases
+from hexdag_lab.core.machine.explain.turns import troubles
 from hexdag_lab.testing.endpoint import ScriptedEndpoint, in_turn
 from tests.queues.coaching.desks import DESKS, ask_for_fix, last_turn, rated_desk
 from tests.queues.walking import ME, PATIENCE
@@ -139,3 +140,14 @@ def test_an_assistant_fixes_cases_and_hears_of_the_test(lab, desk):
     assert "Breaks 1 rated case" in tools.outcome(id_, 0)["text"]
     assert "O-4" in tools.proposal(id_)["text"]
     assert not CONTENT.search(str([without_rows.bad_cases(), without_rows.proposal(id_), without_rows.inbox()]))
+
+
+def test_a_failed_revision_is_no_trouble_once_the_proposal_is_approved(lab, desk):
+    with ScriptedEndpoint(in_turn(*[answer(14)] * 4)) as model:
+        lab.add_agent(hx.LLMAgent("coach", model="scripted", url=model.url, reads="solve", votes=False))
+        proposal = desk.tell("coach", "Fix the bad cases").wait(PATIENCE)
+        proposal.test().wait(PATIENCE)
+        desk.feed.wait(lambda state: bool(troubles(state)), PATIENCE)
+        proposal.vote(lab.owner.id, "approve")
+        assert proposal.wait(PATIENCE) == "APPLIED"
+        assert troubles(desk.state) == []

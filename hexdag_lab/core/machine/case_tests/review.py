@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.wording import counted
 from ...evidence.case_summary import CasesSummary
 from ...proposals.proposal import Proposal, ProposalState, Request
 from ..state import RunState
@@ -34,22 +33,13 @@ def without_agents_votes(state: RunState, id_: str) -> RunState:
     return state._replace(proposals=state.proposals.set(id_, proposal))
 
 
-def still_bad(test: CasesSummary) -> list[str]:
-    """Return the bad cases that were wrong in each run as proposed."""
-    bad = [case.key for case in test.cases if case.role == "bad" and case.key not in test.to_read]
-    return [key for key in bad if test.tallies[key].status == "same" and not any(test.tallies[key].proposed)]
-
-
 def requests_for(state: RunState, proposal: Proposal) -> tuple[Request, ...]:
     """Return the voters' requests for changes, and that of a test which has found fault. An outage is no fault."""
     test = ended_test(state, proposal.id)
     if test is None:
         return proposal.requests
-    text = test.headline
-    if left := still_bad(test):
-        text += f" Still wrong: {counted(len(left), 'bad case')}."
-    if left or test.broken or test.unused_tools or test.verdict == "worse":
-        return (*proposal.requests, Request(REVIEWER, text, ()))
+    if test.still_bad or test.broken or test.unused_tools or test.verdict == "worse":
+        return (*proposal.requests, Request(REVIEWER, test.headline, ()))
     return proposal.requests
 
 

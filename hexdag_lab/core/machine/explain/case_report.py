@@ -91,7 +91,7 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
         current=f"v{test.version}, asked again",
         rows=list(_rows(summary)),
         groups=[group for group in _groups(summary) if group["keys"]],
-        verdict="" if summary.running else safe_line(f"Verdict: {summary.verdict}. {summary.why}"),
+        verdict="" if summary.running else safe_line(f"Verdict on unrated cases: {summary.verdict}. {summary.why}"),
     )
     is_judged = summary.fixed or any(row.kind in ("bad", "good", "test") for row in summary.rows)
     if not is_judged and not summary.objection:  # "breaks none" would read as a pass
@@ -124,8 +124,8 @@ def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
         differing = sorted(row.differing, key=partial(_is_only_reworded, summary, row.name))
         yield {
             "label": safe_line(row.label),
-            "current": f"{row.current:,}" if is_checked else "?",
-            "proposed": f"{row.proposed:,}" if is_checked else "?",
+            "current": f"{row.current:,.15g}" if is_checked else "?",
+            "proposed": f"{row.proposed:,.15g}" if is_checked else "?",
             "tone": _row_tone(summary, row),
             "note": row.note,
             "keys": list(dict.fromkeys([*differing, *row.keys])),
@@ -148,7 +148,7 @@ def _is_only_reworded(summary: CasesSummary, tool: str, key: str) -> bool:
 
 
 def _row_tone(summary: CasesSummary, row: ComparedRow) -> CaseTone:
-    if row.kind in ("calls", "judge"):
+    if row.kind in ("calls", "sum", "judge"):
         return ""
     if set(row.differing).intersection(summary.broken):
         return "bad"
@@ -177,6 +177,7 @@ def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
         by_reason[why].append(key)
     for why, keys in by_reason.items():
         yield group(keys, "not checked", "warn", why)
+    yield group(summary.still_bad, "still wrong", "warn")
     yield group(summary.to_read, "rated bad, for you to read", "warn")
     yield group(summary.fixed, "fixed")
     yield group(summary.varies, "varying by chance")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from ...base.safe_text import safe_line
 from ...base.secrets import masked_text
 from ...base.wording import shortened
-from ...proposals.turn import AgentTurn
+from ...proposals.proposal import ProposalState
+from ...proposals.turn import AgentFailure, AgentTurn
 from ..discussion.events import TurnBegan, TurnEnded
 from ..proposals.apply_proposal import missing_votes
 from ..state import RunState
@@ -56,8 +59,18 @@ def troubles(state: RunState) -> list[str]:
 
 def failed_agents(state: RunState) -> dict[str, str]:
     """A sentence for each agent whose latest vote or proposal has failed."""
-    failures = sorted(state.discussion.failures.items())
+    failures = sorted(state.discussion.failures.without(set(_needless_revisers(state))).items())
     return {name: f"{name} failed to {failure.task}: {_quoted(failure.why)}" for name, failure in failures}
+
+
+def _needless_revisers(state: RunState) -> Iterator[str]:
+    """Yield the agents that have failed to revise a proposal which was then applied as it stood."""
+    latest = {turn.agent: turn for turn in state.discussion.turns}
+    for agent, turn in latest.items():
+        proposal = state.proposals.get(turn.proposal)
+        is_applied = proposal is not None and proposal.state is ProposalState.APPLIED
+        if is_applied and state.discussion.failures.get(agent) == AgentFailure("propose", turn.why):
+            yield agent
 
 
 def why_no_plan(state: RunState) -> str:
