@@ -361,9 +361,9 @@ def test_a_reader_corrects_a_refund_and_tests_a_fix_in_the_first_tutorial(
 
     for number in range(card_cell + 1, fix_cell + 1):
         run_cell(page, number)
-    card = shown.nth(fix_cell).locator(".jp-OutputArea")
+    card = shown.nth(fix_cell).locator("[data-widget=ProposalCard]")  # its hidden picture has the same words
     card.get_by_role("button", name="Test on 6 past cases").click(timeout=120_000)
-    card.get_by_text("Fixes 1 rated case").first.wait_for(timeout=120_000)
+    card.get_by_text("Fixes 1 rated case").wait_for(timeout=120_000)
     card.get_by_role("button", name="Approve").click()
 
     for number in range(fix_cell + 1, len(cells) - 1):
