@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -10,7 +11,7 @@ from playwright.sync_api import expect
 import hexdag_lab as hx
 from tests.agents.test_turns import plan, start
 
-from .conftest import Pages, approve_button, dashboard_of
+from .conftest import Pages, Serving, approve_button, dashboard_of
 
 pytestmark = pytest.mark.timeout(180)
 
@@ -40,3 +41,27 @@ def test_a_message_gets_a_revision_and_after_the_end_an_answer(pages: Pages, tmp
         expect(thread.locator(".post-head").last).to_contain_text("3 h")
         assert page.evaluate("document.documentElement.scrollWidth") <= 390
     assert pages.errors == []
+
+
+@hx.tool(approve=True)
+def refund(amount: int) -> int:
+    return amount
+
+
+@hx.node(each="tickets")
+def solve(ticket):
+    return refund(ticket)
+
+
+def test_an_old_discussion_does_not_hide_a_new_decision(pages: Pages) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        lab.add_agent(hx.Agent("coach", reply=lambda turn, context: "A long answer.\n\n" * 60))
+        desk = lab.queue("desk", hx.Dag.of(solve))
+        desk.tell("coach", "Why?").wait(30)
+        page = pages.open(f"{serving.address}?token=t&page=Run")
+        expect(page.get_by_text("A long answer.").first).to_be_in_viewport(timeout=90_000)
+        desk.add({"T1": 900})
+        heading = page.get_by_role("heading", name="solve wants to call refund")
+        expect(heading).to_be_in_viewport(timeout=30_000)
+        page.reload()
+        expect(heading).to_be_in_viewport(timeout=30_000)

@@ -113,6 +113,8 @@ def _graph_after(proposal: Proposal, base: Dag) -> Dag | None:
 
 
 def _revision(state: RunState, proposal: Proposal) -> RevisionData | None:
+    if state.queue is not None and not proposal.changeset.edges:  # the picture would push the test out of sight
+        return None
     old = state.versions[proposal.base - 1].dag
     new = _graph_after(proposal, old)
     if new is None:

@@ -31,25 +31,38 @@ export function Discussion({ of, cards, acts, isPast, below }: Props) {
   const posted = new Set(of?.posts.map((post) => post.key));
   const withoutRepeats = (card: CardData) => (posted.has(card.id) ? withoutWords(card) : card);
   const inThread = (card: CardData) => posted.has(card.id) && isDecided(card);
+  const outcomes = cards.filter(inThread).map(withoutRepeats);
+  const open = cards.filter((card) => !isDecided(card));
+  const lastPostAt = of?.posts.at(-1)?.at ?? 0;
+  const hasNewerCard = open.some((card) => card.at > lastPostAt) && !open.some((card) => posted.has(card.id));
   return (
     <>
-      {of && <Thread of={of} outcomes={cards.filter(inThread).map(withoutRepeats)} acts={acts} />}
+      {of && <Thread of={of} outcomes={outcomes} hasNewerCard={hasNewerCard} acts={acts} />}
       {below(cards.filter((card) => !inThread(card)).map(withoutRepeats))}
       {of && of.to.length > 0 && !isPast && <MessageBox to={of.to} acts={acts} />}
     </>
   );
 }
 
-function Thread({ of, outcomes, acts }: { of: DiscussionData; outcomes: CardData[]; acts: Acts }) {
+/** Only the pane scrolls. `scrollIntoView` would also move the notebook around it. */
+function scrollPane(list: Element | null, top: number | undefined) {
+  const pane = list?.parentElement;
+  if (!pane || top === undefined || pane.querySelector("textarea:focus:not(:placeholder-shown)")) return;
+  pane.scrollTop += top - pane.getBoundingClientRect().top - 8;
+}
+
+type ThreadProps = { of: DiscussionData; outcomes: CardData[]; hasNewerCard: boolean; acts: Acts };
+
+function Thread({ of, outcomes, hasNewerCard, acts }: ThreadProps) {
   const list = useRef<HTMLOListElement>(null);
   const latest = of.posts.findLast((post) => !post.is_review)?.key;
   useLayoutEffect(() => {
-    // Only the pane scrolls. `scrollIntoView` would also move the notebook around it.
-    const pane = list.current?.parentElement;
-    const post = list.current?.querySelector(".latest");
-    if (!pane || !post || pane.querySelector("textarea:focus:not(:placeholder-shown)")) return;
-    pane.scrollTop += post.getBoundingClientRect().top - pane.getBoundingClientRect().top - 8;
+    scrollPane(list.current, list.current?.querySelector(".latest")?.getBoundingClientRect().top);
   }, [latest]);
+  useLayoutEffect(() => {
+    const isPointedAt = list.current?.parentElement?.matches(":hover"); // no button may move under the pointer
+    if (hasNewerCard && !isPointedAt) scrollPane(list.current, list.current?.getBoundingClientRect().bottom);
+  }, [hasNewerCard]);
   if (!of.posts.length && !of.thinking.length) return null;
   return (
     <ol class="posts" aria-label="Discussion" ref={list}>

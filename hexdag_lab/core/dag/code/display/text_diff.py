@@ -34,7 +34,7 @@ from ..source.definitions import Definition, GlobalName, NodeSource, file_text
 from ..source.literals import Literals, node_options
 from ..source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
 from ..syntax import body_of
-from .exported_clients import is_client
+from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 
 FunctionText = Callable[[NodeSpec], str]
@@ -394,8 +394,9 @@ def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
 
 
 def _module_text(definitions: dict[GlobalName, Definition], module: str) -> str:
-    """Return the text of those definitions that are in a module."""
-    return file_text(part for (home, _), part in definitions.items() if home == module)
+    """Return the text of those definitions that are in a module. A client is code, lest its edit look harmless."""
+    parts = (part for (home, _), part in definitions.items() if home == module)
+    return file_text(part._replace(text=runnable_text(part) or part.text) for part in parts)
 
 
 def _joined(code: str, settings: str) -> str:
