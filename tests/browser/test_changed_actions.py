@@ -32,7 +32,6 @@ def test_an_edit_above_a_map_or_of_its_prompt_shows_how_it_acts_now(open_noteboo
     expect(of_map.locator(".item-grid tbody th")).to_have_text(["✓ T2"])
 
     run_cell(page, 5)
-    of_prompt.get_by_role("button", name="Run again").click()
     expect(of_prompt).to_contain_text("0 of 2 act differently")
     expect(above).to_contain_text("1 of 2 act differently")
     of_map.get_by_role("button", name="Only text differs 2").click()
