@@ -170,7 +170,7 @@ class Helpers:
             space.project = overwritten(space.project, place, piece.text)
             lost = sorted(global_names(place.text) - global_names(piece.text))
             if lost and piece.by_value and history.last.spec.code.has_new_prompt:
-                space.notes.append(f"{piece.name} becomes plain text, and no longer uses {listed(lost)}")
+                space.notes.append(f"{piece.name} becomes plain text, and no longer uses {listed(lost)}.")
         else:
             is_unread = _is_imported_for_effect(piece, history)
             self._add(history.name, piece._replace(text=f"{piece.text}  # noqa: F401") if is_unread else piece, file)
