@@ -34,35 +34,32 @@ export function Discussion({ of, cards, acts, isPast, below }: Props) {
   const outcomes = cards.filter(inThread).map(withoutRepeats);
   const open = cards.filter((card) => !isDecided(card));
   const lastPostAt = of?.posts.at(-1)?.at ?? 0;
-  const hasNewerCard = open.some((card) => card.at > lastPostAt) && !open.some((card) => posted.has(card.id));
+  // A finished thread goes below a newer card, which it would push out of sight.
+  const isOld = open.some((card) => card.at > lastPostAt) && !open.some((card) => posted.has(card.id));
+  const thread = of && <Thread of={of} outcomes={outcomes} isOld={isOld} acts={acts} />;
   return (
     <>
-      {of && <Thread of={of} outcomes={outcomes} hasNewerCard={hasNewerCard} acts={acts} />}
+      {!isOld && thread}
       {below(cards.filter((card) => !inThread(card)).map(withoutRepeats))}
+      {isOld && thread}
       {of && of.to.length > 0 && !isPast && <MessageBox to={of.to} acts={acts} />}
     </>
   );
 }
 
-/** Only the pane scrolls. `scrollIntoView` would also move the notebook around it. */
-function scrollPane(list: Element | null, top: number | undefined) {
-  const pane = list?.parentElement;
-  if (!pane || top === undefined || pane.querySelector("textarea:focus:not(:placeholder-shown)")) return;
-  pane.scrollTop += top - pane.getBoundingClientRect().top - 8;
-}
+type ThreadProps = { of: DiscussionData; outcomes: CardData[]; isOld: boolean; acts: Acts };
 
-type ThreadProps = { of: DiscussionData; outcomes: CardData[]; hasNewerCard: boolean; acts: Acts };
-
-function Thread({ of, outcomes, hasNewerCard, acts }: ThreadProps) {
+function Thread({ of, outcomes, isOld, acts }: ThreadProps) {
   const list = useRef<HTMLOListElement>(null);
   const latest = of.posts.findLast((post) => !post.is_review)?.key;
   useLayoutEffect(() => {
-    scrollPane(list.current, list.current?.querySelector(".latest")?.getBoundingClientRect().top);
-  }, [latest]);
-  useLayoutEffect(() => {
-    const isPointedAt = list.current?.parentElement?.matches(":hover"); // no button may move under the pointer
-    if (hasNewerCard && !isPointedAt) scrollPane(list.current, list.current?.getBoundingClientRect().bottom);
-  }, [hasNewerCard]);
+    // Only the pane scrolls. `scrollIntoView` would also move the notebook around it.
+    const pane = list.current?.parentElement;
+    const post = list.current?.querySelector(".latest");
+    if (!pane || !post || pane.querySelector("textarea:focus:not(:placeholder-shown)")) return;
+    if (isOld) pane.scrollTop = 0;
+    else pane.scrollTop += post.getBoundingClientRect().top - pane.getBoundingClientRect().top - 8;
+  }, [latest, isOld]);
   if (!of.posts.length && !of.thinking.length) return null;
   return (
     <ol class="posts" aria-label="Discussion" ref={list}>
