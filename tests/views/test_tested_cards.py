@@ -140,7 +140,7 @@ def test_a_terminal_markdown_and_a_saved_cell_lead_with_the_test(shop):
     assert "1 broken" in proposal._repr_mimebundle_()["text/plain"]
     markdown = proposal.to_markdown()
     assert markdown.split("\n\n")[1].startswith("**Breaks 1 rated case")
-    assert "| 1 case rated good is right | 1 | 0 |" in markdown
+    assert "| right, of 1 case rated good | 1 | 0 |" in markdown
     assert r"1 broken: &lt;b&gt;\|x" in markdown
     state = shop.desk.state
     assert "1 broken: &lt;b&gt;|x" in card_pictures(state, state.proposals[proposal.id], css_class="")["text/html"]
