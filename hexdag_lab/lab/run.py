@@ -1571,6 +1571,13 @@ class Run:
         :meta private:"""
         return submit(self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, **how)
 
+    @property
+    def recent_calls(self) -> CallList:
+        """The calls without those of archived cases.
+
+        :meta private:"""
+        return self.view.recent_calls
+
     def in_state(self, state: RunState) -> RunView:
         """Return the run in another state.
 
