@@ -87,7 +87,7 @@ MARKED_LATER = {
 }
 #: The manual of 0.7 marked an MCP client's method.
 MARKED_METHOD = re.sub(
-    r"server = hx.tool.*",
+    r"server = hx.tool\([^)]*\)",
     'server.call_tool = hx.tool(server.call_tool, read_only=lambda name: name == "find_order", '
     'approve=lambda tool_args: tool_args["amount"] > 50)',
     RECIPES["MCP with pydantic-ai"],
