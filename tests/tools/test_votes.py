@@ -98,7 +98,7 @@ def test_a_person_decides_and_other_agents_learn_nothing_of_the_call(lab: hx.Lab
     call.vote("dana", "request_changes", "ask for a photo")
     assert "ask for a photo" in results(run)[0]
     assert [ballot.voter for ballot in call.tally.ballots] == ["dana"]
-    assert seen
+    until(lambda: seen)
     assert "order-of-ann" not in " ".join(seen)
     with pytest.raises(hx.Refused, match=r"run\.rerun"):
         call.propose_again()

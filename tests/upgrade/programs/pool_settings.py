@@ -32,7 +32,6 @@ Path("routes.py").write_text(ROUTES)
 sys.path += [str(Path.cwd()), str(Path("site-packages").resolve())]
 
 import meter  # noqa: E402
-import routes  # noqa: E402
 
 
 @hx.node
@@ -43,6 +42,7 @@ def configure(day):
 
 @hx.node
 def measure(configure):
+    import routes
 
     return meter.unit(), *routes.units()
 
