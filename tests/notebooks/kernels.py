@@ -42,6 +42,7 @@ class Kernel:
         self.folder = folder
         self._cells: dict[str, Cell] = {}
         self.pages: dict[str, dict[str, Any]] = {}  # what each workbench shows, by its widget
+        self._undrawn: list[str] = []  # the workbenches that no output or other widget holds yet
         self._manager.start_kernel(cwd=str(folder), env=self._environment)
         self._client = self._manager.blocking_client()
         self._client.start_channels()
@@ -106,11 +107,19 @@ class Kernel:
         elif kind == "status":
             cell.ended = cell.ended or content["execution_state"] == "idle"
         elif kind == "comm_open":
-            if "_esm" in content["data"].get("state", {}):  # a workbench, which asks for its page
+            if "_esm" in content["data"].get("state", {}):  # a workbench
                 self.pages[content["comm_id"]] = {}
-                self._send(content["comm_id"], {"t": "hello"})
+                self._undrawn.append(content["comm_id"])
         elif kind == "comm_msg" and content["comm_id"] in self.pages:  # else it is one of an earlier test
             self.pages[content["comm_id"]] |= content["data"].get("content", {}).get("parts", {})
+        self._draw_widgets_of(content)
+
+    def _draw_widgets_of(self, content: dict[str, Any]) -> None:
+        """A page says hello when it is drawn. When its comm opens, the widget does not listen yet."""
+        for comm in list(self._undrawn):
+            if comm != content.get("comm_id") and comm in str(content):
+                self._undrawn.remove(comm)
+                self._send(comm, {"t": "hello"})
 
     # -- workbenches
 
