@@ -23,9 +23,11 @@ COSTLY_FOLDERS = (
     "tests/notebooks/",
     "tests/plain_files/",
     "tests/prompts/",
+    "tests/queues/",
     "tests/released/",
     "tests/runtime/pools/",
     "tests/simulation/",
+    "tests/tools/",
     "tests/tuner/",
     "tests/views/",
     "tests/worker/sandbox/",
@@ -36,7 +38,12 @@ JOURNEYS = (
     "tests/lab/test_proposals.py",
     "tests/lab/test_run.py",
     "tests/plain_files/test_small_study.py",
+    "tests/queues/test_tested_proposals.py",
+    "tests/queues/test_walking.py",
     "tests/released/test_released.py",
+    "tests/tools/test_planned_actions.py",
+    "tests/tools/test_restarts.py",
+    "tests/tools/test_votes.py",
 )
 #: CI also runs the slow tests here, however long they take.
 REQUIRED_FOLDERS = ("tests/docs/", "tests/released/", "tests/simulation/")
