@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from ...dag.node import NodeSpec
@@ -9,7 +10,7 @@ from ...proposals.tool_call import EarlierCall
 from ...runs.cases import CaseRecord
 from ...runs.model_calls import FREE, CallReservation
 from ...runs.steps import StepIntent, StepPlace
-from ..state import RunState
+from ..state import RunState, Version
 from ..steps.passes import ScopePass
 from ..steps.record import StepEntry
 from .table import graph_of, leased_case, queue_of
@@ -25,22 +26,49 @@ def will_start_over(state: RunState, case: CaseRecord) -> bool:
     is_retried = case.state == "waiting" and not case.version
     if not (case.state == "failed" or is_retried) or actions_of(state, case):
         return False
-    acting = {name for version in state.versions for name, spec in version.dag.nodes.items() if spec.effects}
+    acting = _with_effects(state.versions)
     if case.retries:  # its row does not say how far the earlier passes came
         return not acting
     return acting.isdisjoint((*case.results, case.stage))
 
 
+def _with_effects(versions: Iterable[Version]) -> set[str]:
+    return {name for version in versions for name, spec in version.dag.nodes.items() if spec.effects}
+
+
 def plan_retry(state: RunState, case: CaseRecord) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
     """Return the `keeps` and the `replays` of a `CaseRetried`."""
+    actions = actions_of(state, case)
+    unmarked = _stages_with_effects(state, case)
+    acted = unmarked.union(entry.node for entry in actions)
     stages = graph_of(state, case.version).stages
-    nodes = state.versions[case.version - 1].dag.nodes
-    acted = {entry.node for entry in actions_of(state, case)}
-    ran = [stage for stage, result in case.results.items() if result.value is not None]
-    acted.update(stage for stage in (*ran, case.stage) if stage in nodes and nodes[stage].effects)
-    last = max((place for place, stage in enumerate(stages) if stage in acted), default=-1)
-    keeps = tuple(stage for stage in case.results if stage not in stages[last + 1 :])
-    return keeps, _calls_before(state, [entry for entry in actions_of(state, case) if entry.node not in keeps])
+    kept = max((count for count, stage in enumerate(stages, 1) if stage in acted), default=0)
+    if kept and stages[kept - 1] not in unmarked and _has_the_fix(state, case, stages[kept - 1]):
+        kept -= 1
+    keeps = tuple(stage for stage in case.results if stage not in stages[kept:])
+    return keeps, _calls_before(state, [entry for entry in actions if entry.node not in keeps])
+
+
+def _stages_with_effects(state: RunState, case: CaseRecord) -> set[str]:
+    """Return those that may have run with `effects=True`. After a retry, a result can be of any earlier version."""
+    version = state.versions[case.version - 1]
+    maps = {name for name, spec in version.dag.nodes.items() if spec.each is not None}
+    ran = {case.stage}
+    for stage, result in case.results.items():
+        if result.value is not None or (result.kind == "absent" and stage not in maps):
+            ran.add(stage)
+    return ran & _with_effects(state.versions[: case.version] if case.retries else [version])
+
+
+def _has_the_fix(state: RunState, case: CaseRecord, stage: str) -> bool:
+    """Whether a stage was edited since it acted, and the failed one below it was not. Its result would fail again."""
+    failed_on = state.versions[case.version - 1].dag
+    if stage not in state.dag or case.stage not in failed_on.below(stage):
+        return False
+    if _differs(failed_on.nodes[case.stage], state.dag.nodes.get(case.stage)):
+        return False
+    acted_on = max(entry.version for entry in actions_of(state, case) if entry.node == stage)
+    return _differs(state.versions[acted_on - 1].dag.nodes.get(stage), state.dag.nodes[stage])
 
 
 def _calls_before(state: RunState, actions: list[StepEntry]) -> tuple[tuple[str, str], ...]:
