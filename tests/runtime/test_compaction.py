@@ -15,8 +15,9 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.lab.tools.storage_admin import LabStorage, audit, storage_of
+from hexdag_lab.ports import Limits
 from hexdag_lab.runtime.journal import compaction, snapshots, store_schema
-from hexdag_lab.runtime.journal.archive import Archive
+from hexdag_lab.runtime.journal.archive import Archive, Saved, Segment
 from hexdag_lab.runtime.journal.compaction import Compacted, Compaction
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.journal.journal import Damaged, Journal
@@ -208,6 +209,20 @@ def test_a_compaction_that_was_killed_between_its_commit_and_the_trim_is_finishe
     compact(home)
     assert in_store(home)[0] > 1
     assert audit(url_of(home), "r").findings == ()
+
+
+@pytest.mark.parametrize(("room", "segments"), [(2**16, 500), (2**20, 501)])
+def test_a_run_has_as_many_segments_as_its_store_can_list(
+    home: Path, monkeypatch: pytest.MonkeyPatch, room: int, segments: int
+) -> None:
+    monkeypatch.setattr(SqliteStore, "limits", Limits(room))
+    empty = Archive((Segment(0, 0, 0, ""),) * 500)
+    asked(home, lambda storage: storage.store.commit({}, {store_schema.archive("r"): empty.pack()}))
+    compact(home)
+    assert len(asked(home, lambda storage: storage.journal.archive("r")).archive.segments) == segments
+    row, digest = 10**12, "f" * 64
+    largest = (Segment(row, row, row, digest),) * (room // compaction.ENTRY_BYTES)
+    assert len(Archive(largest, Saved(row, digest, digest, digest)).pack()) < room
 
 
 def test_of_two_compactions_at_once_one_moves_the_rows(home: Path) -> None:

@@ -25,7 +25,7 @@ from .journal import Journal, rows_of, signed
 SEGMENT = 10_000  #: rows of a segment, approximately
 SEGMENT_BYTES = 16 * 2**20  #: bytes after which a segment ends earlier
 KEEP = 2_000  #: rows that stay in the store
-MOST_SEGMENTS = 400  #: segments per run, so that an archive fits into one value of every store
+ENTRY_BYTES = 160  #: set aside for each segment in the archive, which has to fit into one value of the store
 POLL_INTERVAL = 5.0  #: seconds between two checks for runs to compact
 _log = logging.getLogger(__name__)
 
@@ -51,7 +51,7 @@ class Compaction:
         if state is None:
             state, _ = await self._journal.state(run)
         made = archive
-        while len(made.segments) < MOST_SEGMENTS:
+        while len(made.segments) < self._store.limits.value // ENTRY_BYTES:
             segment = await self._segment(run, made, state.seq - keep)
             if segment is None:
                 break
