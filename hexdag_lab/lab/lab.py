@@ -462,6 +462,8 @@ class Lab:
         )
         given = {composed(key): value for key, value in (inputs or {}).items()}
         shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)
+        if dag is None and given.keys() == {terms.source}:  # it only adds cases, and removes no other input
+            inputs = None
         cases = keyed_cases(given.pop(terms.source, {}))
         all_inputs = with_source(graph, state.inputs if inputs is None else given, terms.source)
         check_start(graph, all_inputs, "ready", {EXECUTOR, *self.agents, *state.seats}, is_planned=inputs is None)

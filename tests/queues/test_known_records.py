@@ -124,3 +124,28 @@ def test_a_failed_case_that_has_acted_keeps_its_value(lab, book):
     with pytest.warns(UserWarning, match="differs in fee"):
         add(desk, FIRST)
     assert (desk.cases["R1"].state, desk.cases["R1"].value["fee"]) == ("failed", 0)
+
+
+def test_recording_a_case_that_can_still_act_as_done_warns(lab, book):
+    cases = {"asking": 500, "failed": "five", "paid": 5}
+
+    @hx.node(each="tickets")
+    def pay(amount, book):
+        return refund(book, hx.context().item, int(amount))
+
+    desk = open_desk(lab, book, pay)
+    desk.add(cases)
+    settle(desk)
+    with pytest.warns(UserWarning, match="begun asking.* failed, and done=True"):
+        desk.add(cases, done=True)
+    desk.cancel(items=["asking", "failed"])
+    assert desk.add({**cases, "old": 5}, done=True) == ["old"]
+    assert desk.retry() == desk.inbox() == []
+
+
+def test_cases_as_the_only_input_leave_the_other_inputs_and_the_open_proposal(lab, book):
+    open_desk(lab, book)
+    (change,) = open_desk(lab, f"{book}2").inbox()
+    desk = lab.queue("desk", inputs={"tickets": {"A": 5}})
+    assert [request.id for request in desk.wait_for_inbox(PATIENCE)] == [change.id]
+    assert lines(book, "refund") == ["refund A 5"]

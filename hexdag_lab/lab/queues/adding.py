@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
 from ...core.base.errors import Refused
+from ...core.base.wording import first_few
 from ...core.machine import messages as ms
 from ...core.machine.queues.table import queue_of
+from ...core.runs.cases import CaseRecord
 from ...core.runs.value import Kept
 from ...runtime.artifacts.shipping import Shipping
 from ...worker.cases.offers import MAX_INLINE, batches, new_cases
@@ -17,7 +19,8 @@ from ...worker.results.stored import as_blob
 from ...worker.steps.dry_guards import is_loading_dry_run
 from ...worker.steps.dry_listing import dry_scope, is_dry_child
 from ..connection.connection import Connection
-from .known_records import KnownRecords
+from ..results import warn_user
+from .known_records import MAX_NAMED, KnownRecords
 from .sending import send
 
 MAX_BATCH = 500_000  #: bytes of one command, so that running cases get their turn between two
@@ -41,7 +44,16 @@ def add_cases(
     if after.changed > before.changed:
         rows = ((before.case(key), after.case(key)) for key in cases)
         known.warn_of_flagged([now for old, now in rows if old and now and now.has_changed > old.has_changed], cases)
+    if done:
+        _warn_of_unfinished(name, filter(None, map(after.cases.get, cases)))
     return new
+
+
+def _warn_of_unfinished(name: str, rows: Iterable[CaseRecord]) -> None:
+    """If one was handled by hand, an approval or a `retry()` would handle it again."""
+    if keys := [row.key for row in rows if row.leases and (row.is_open or row.state == "failed")]:
+        text = f"queue {name} has already begun {first_few(keys, MAX_NAMED)}, and done=True does not end such a case"
+        warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or hexdag-lab cases --cancel", UserWarning)
 
 
 def _keep(shipping: Shipping, value: Any) -> Kept:
