@@ -17,7 +17,13 @@ from ..core.base.wording import counted
 from ..core.dag.node import NodeRef
 from ..core.machine import messages as ms
 from ..core.machine.queues.table import graph_of, is_stage, queue_of
-from ..core.machine.queues.troubles import describe_failed_poll, describe_outage, troubles
+from ..core.machine.queues.troubles import (
+    describe_failed_poll,
+    describe_load_failures,
+    describe_outage,
+    failed_shared_nodes,
+    troubles,
+)
 from ..core.machine.state import RunState
 from ..core.runs.ratings import Rating
 from ..core.runs.run import RunStatus
@@ -31,7 +37,7 @@ from .queues.adding import add_cases
 from .queues.cell import CellStatus
 from .queues.rating import rate
 from .queues.sending import send
-from .queues.waits import KnownCases, failed_shared_nodes
+from .queues.waits import KnownCases
 from .results import results_of, warn_user
 from .run import Run
 from .waiting import awaited, wait
@@ -237,11 +243,11 @@ class Queue(Run):
         """
         known = KnownCases(self.state)
         try:
-            wait(self.feed, _telling_of_outage(known.have_ended), timeout, known.people_needed)
+            wait(self.feed, _telling_of_delay(known.have_ended), timeout, known.people_needed)
         except TimeoutError as error:
-            unloadable = queue_of(self.state).unloadable.items()
-            reasons = [f"a worker cannot load v{version}: {why.failure}" for version, why in unloadable]
-            reasons += troubles(self.state)
+            reasons = troubles(self.state)
+            if unloadable := describe_load_failures(self.state):
+                reasons.append(unloadable)
             if not known.has_polled(self.state):
                 reasons.append("a poll is still under way")
             raise TimeoutError("; ".join([str(error), f"it has {self.cases}", *reasons])) from None
@@ -249,7 +255,7 @@ class Queue(Run):
 
     async def _awaited(self) -> dict[str, Any]:
         known = KnownCases(self.state)
-        await awaited(self.feed, _telling_of_outage(known.have_ended), known.people_needed)
+        await awaited(self.feed, _telling_of_delay(known.have_ended), known.people_needed)
         return await asyncio.to_thread(self._outcome)
 
     def wait_for_inbox(self, timeout: float | None = None) -> list[ProposalHandle | QuestionHandle]:
@@ -261,7 +267,7 @@ class Queue(Run):
         Raises:
             TimeoutError: After `timeout` seconds.
         """
-        stand_still = _telling_of_outage(KnownCases(self.state).stand_still)
+        stand_still = _telling_of_delay(KnownCases(self.state).stand_still)
         wait(self.feed, stand_still, timeout, lambda _: "", mentions_rejections=False)
         self._warn_of_failed_poll()
         return self.inbox()
@@ -292,15 +298,16 @@ class Queue(Run):
         return safe_line(f"<Queue {self.id}: {self.status}, v{self.state.version}, {self.cases}>")
 
 
-def _telling_of_outage(is_over: Callable[[RunState], bool]) -> Callable[[RunState], bool]:
-    """An outage can make a wait last for hours, so the user hears of it once."""
+def _telling_of_delay(is_over: Callable[[RunState], bool]) -> Callable[[RunState], bool]:
+    """An outage or an unloadable version can make a wait last for hours, so the user hears of it once."""
     has_told = False
 
     def check(state: RunState) -> bool:
         nonlocal has_told
-        if not has_told and queue_of(state).count("waiting") and (text := describe_outage(state)):
+        text = describe_outage(state) or describe_load_failures(state)
+        if text and not has_told and queue_of(state).count("waiting"):
             has_told = True
-            print(safe(f"{text}. It goes on if you interrupt this wait."), file=sys.stderr)
+            print(safe(f"{text}. The queue keeps trying, even if you interrupt this wait."), file=sys.stderr)
         return is_over(state)
 
     return check

@@ -6,10 +6,11 @@ from ...core.machine.budget.case_costs import works_without_money
 from ...core.machine.proposals.apply_proposal import missing_votes
 from ...core.machine.questions.questions import unanswered
 from ...core.machine.queues.table import graph_of, queue_of
+from ...core.machine.queues.troubles import failed_shared_nodes
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import ProposalState
 from ...core.runs.cases import CaseState
-from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ...core.runs.run import SETTLED, RunStatus
 from ..waiting import has_busy_agents, needed, to_answer
 
 
@@ -81,14 +82,6 @@ class KnownCases:
             witness = max(known, key=lambda case: case.number, default=None)
         self._witness = "" if witness is None else witness.key
         return witness is not None
-
-
-def failed_shared_nodes(state: RunState) -> list[str]:
-    """Return the failed nodes without which no case can begin."""
-    graph = graph_of(state)
-    if all(state.nodes[name].passed or state.nodes[name].state not in SETTLED for name in graph.needed):
-        return []
-    return [name for name in graph.shared if state.nodes[name].state is NodeState.FAILED]
 
 
 def _has_shared_work(state: RunState) -> bool:

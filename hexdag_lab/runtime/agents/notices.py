@@ -18,6 +18,7 @@ from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.explain.title import change_without_reasons
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.queues.state import QueueState
+from ...core.machine.queues.troubles import failed_shared_nodes, load_failures
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.finding import noise_of
@@ -34,7 +35,7 @@ from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 
 WORDS = 500  #: characters of the proposer's reason that go along
-MIN_FAILED_POLLS = 3  #: in a row, before people are told
+MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are told
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 
 
@@ -135,9 +136,16 @@ def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
             "The queue tries one waiting case at growing intervals, until one succeeds. Then retry the failed cases."
         )
         yield from _of_queue(state, f"outage/{outage.since:.3f}", "has an outage", reason)
-    if polls.failure is not None and polls.failures >= MIN_FAILED_POLLS:
+    if polls.failure is not None and polls.failures >= MIN_FAILURES:
         reason = f"{polls.failures} polls in a row have failed, the last with {polls.failure.kind}. It keeps trying."
         yield from _of_queue(state, f"poll/{polls.ended - polls.failures}", f"cannot read {queue.terms.source}", reason)
+    for version, failed in load_failures(state).items():
+        if failed.tries >= MIN_FAILURES:
+            reason = f"A worker has failed to load it, with {failed.failure.kind}. Cases wait, and it keeps trying."
+            yield from _of_queue(state, f"load/{version}/{failed.since:.3f}", f"cannot load v{version}", reason)
+    for name in failed_shared_nodes(state) if queue.fresh is not None else ():
+        reason = f"{name} has failed. New cases wait until you retry or change it."
+        yield from _of_queue(state, f"shared/{name}/{state.version}", "cannot begin its cases", reason)
 
 
 def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:

@@ -24,6 +24,7 @@ from ..execution.holds import held_by
 from ..execution.readiness import current_wave
 from ..model_calls.cost_guard import open_holds, why_held
 from ..queues.table import graph_of, is_stage, queue_of
+from ..queues.troubles import describe_load_failures
 from ..state import AgentHold, RunState
 from ..steps.announced import is_decided
 from ..steps.record import StepEntry
@@ -97,9 +98,9 @@ def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | N
 
 
 def why_no_case_begins(state: RunState) -> str:
-    """Return what is wrong with the newest version of a queue, or what it still needs; empty if it is ready."""
-    if (unloadable := queue_of(state).unloadable.get(str(state.version))) is not None:
-        return f"v{state.version} cannot be loaded on {_names(sorted(unloadable.workers))}: {unloadable.failure}"
+    """Return what is wrong with a version of a queue, or what the newest still needs; empty if it is ready."""
+    if unloadable := describe_load_failures(state):
+        return unloadable
     missing = [name for name in graph_of(state).needed if not state.nodes[name].passed]
     if not missing:
         return ""

@@ -157,9 +157,9 @@ def _with_load_result(queue: QueueState, e: ev.WalkerChanged) -> QueueState:
     version = str(e.version)
     known = queue.unloadable.get(version)
     if e.change == "unfit" and e.failure is not None:
-        known = known or LoadFailure(e.failure, frozenset(), 0, None)
+        known = known or LoadFailure(e.failure, frozenset(), tries=0, due=None, since=e.at)
         due = e.at + min(MAX_RELOAD, backoff(FIRST_RELOAD, known.tries + 1))
-        failed = LoadFailure(e.failure, known.workers | {e.worker}, known.tries + 1, due)
+        failed = LoadFailure(e.failure, known.workers | {e.worker}, known.tries + 1, due, known.since)
         return queue._replace(unloadable=queue.unloadable.updated({version: failed}))
     if e.change == "loaded" and known is not None and known.due is None:
         return queue._replace(unloadable=queue.unloadable.without({version}))

@@ -45,6 +45,7 @@ class LoadFailure(NamedTuple):
     workers: frozenset[str]
     tries: int
     due: float | None
+    since: float
 
 
 class Polls(NamedTuple):

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from ...runs.run import SETTLED, NodeState
 from ..state import RunState
-from .table import queue_of
+from .leases import waiting_versions
+from .state import LoadFailure
+from .table import graph_of, queue_of
 
 FLAG_ADVICE = (
     "If each message is a case of its own, put the message's id into the key, "
@@ -13,6 +16,28 @@ FLAG_ADVICE = (
 
 def troubles(state: RunState) -> list[str]:
     return list(filter(None, (describe_failed_poll(state), describe_outage(state))))
+
+
+def failed_shared_nodes(state: RunState) -> list[str]:
+    """Return the failed nodes without which no case can begin."""
+    graph = graph_of(state)
+    if all(state.nodes[name].passed or state.nodes[name].state not in SETTLED for name in graph.needed):
+        return []
+    return [name for name in graph.shared if state.nodes[name].state is NodeState.FAILED]
+
+
+def load_failures(state: RunState) -> dict[int, LoadFailure]:
+    """Return the versions that some worker cannot load, and for which cases wait."""
+    failures = {int(version): failed for version, failed in queue_of(state).unloadable.items()}
+    return {version: failed for version, failed in failures.items() if version in waiting_versions(state)}
+
+
+def describe_load_failures(state: RunState) -> str:
+    texts = []
+    for version, failed in load_failures(state).items():
+        workers = ", ".join(sorted(failed.workers)) or "a worker"  # they are forgotten for each new try
+        texts.append(f"v{version} cannot be loaded on {workers}: {failed.failure}")
+    return "; ".join(texts)
 
 
 def describe_failed_poll(state: RunState) -> str:
