@@ -20,6 +20,8 @@ WARNINGS = {
     "own_names": "this edit runs actions again",
     "own_timeouts": "repeats a call of escalate",
     "pool_cluster": "SHOP_URL|BANK_URL",
+    "pool_rules": "settings of (textwrap|json)|repeats a call of mail",
+    "random_ids": "has a new random value|this edit runs work again",
 }
 
 

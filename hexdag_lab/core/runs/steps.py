@@ -89,7 +89,9 @@ class StepIntent:
         shared_inputs: Identifies the inputs without that item's value; empty if the tool may read that value unseen.
         identity: Identifies the call without its count, which is `number`. See `step_key`.
         injected: The plain data that a framework has handed to the tool, in the form of `arguments`.
-        injected_ids: Identify the fields of that data. `subject` identifies all that are not clocks or the like.
+        injected_ids: Identify the fields of that data.
+        subject: Identifies those that are not timestamps or the like. If some have values that the pass itself has
+            drawn, such as a `uuid4()`, "/" and an id without those values follow.
         fixed_code: Identifies its code without the globals that it assigns, or the data in which it looks things up.
         settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
         editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
@@ -135,13 +137,21 @@ class StepIntent:
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)
 
+    def has_subject_of(self, other: StepIntent) -> bool:
+        """Whether their injected data differs at most in values that each pass has drawn for itself."""
+        return not set(self.subject.split("/")).isdisjoint(other.subject.split("/"))
+
+    def has_exact_subject_of(self, other: StepIntent) -> bool:
+        """Whether those values are equal too, as when the code has saved them."""
+        return self.subject.partition("/")[0] == other.subject.partition("/")[0]
+
     def has_inputs_of(self, other: StepIntent) -> bool:
         """Whether both are about the same case."""
         if self.place.stage and other.place.stage:  # a case never gets another value
             return bool(self.place.item == other.place.item)
         if self.params and other.params and self.params != other.params:
             return False
-        if self.subject and other.subject and self.subject != other.subject and not self.is_keyed:
+        if self.subject and other.subject and not self.has_subject_of(other) and not self.is_keyed:
             return False
         has_same_key = bool(self.shared_inputs) and self.shared_inputs == other.shared_inputs
         return self.inputs == other.inputs or has_same_key

@@ -17,6 +17,7 @@ from uuid import UUID
 from ...core.base.wording import shortened
 from ...core.dag.code.own_code import is_own
 from .arguments import describe, digest_of, text_of
+from .fresh_values import FreshValues
 
 MAX_FIELDS = 40  #: that are read, because `deps` may hold a whole database
 MAX_DEPTH = 4
@@ -73,7 +74,7 @@ class Injection(NamedTuple):
         return {name: getattr(self.value, name, None) for name in _DATA_ATTRIBUTES}
 
 
-def read_injected(injections: list[Injection], secrets: list[str]) -> InjectedData:
+def read_injected(injections: list[Injection], secrets: list[str], fresh_values: FreshValues) -> InjectedData:
     """Return the plain data among some injections. Clients and other handles are left out."""
     given = {name: value for each in injections for name, value in each.data().items()}
     plain = _plain(given, iter(range(MAX_FIELDS)), MAX_DEPTH)
@@ -82,10 +83,19 @@ def read_injected(injections: list[Injection], secrets: list[str]) -> InjectedDa
     masked = json.loads(text_of(plain, secrets)[0])  # a token may be renewed, so its value must not count either
     fields = list(_fields(masked, ()))
     lasting = [(path, value) for path, value in fields if not _may_change(path, value)]
+    subject = digest_of(sorted(lasting, key=repr))
+    blanked = []
+    for path, value in lasting:
+        rest, draw = fresh_values.blank(value)
+        blanked.append((path, rest))
+        if draw:  # tasks draw their ids in a steadier order than they call their tools
+            fields.append((path, draw))
+    if blanked != lasting:
+        subject = f"{subject}/{digest_of(sorted(blanked, key=repr))}"
     return InjectedData(
         text=json.dumps(_shorten(masked), ensure_ascii=False),
         ids=tuple(digest_of(field)[:FIELD_ID_LENGTH] for field in fields),
-        subject=digest_of(sorted(lasting, key=repr)),
+        subject=subject,
         names=frozenset((path, value) for path, value in lasting if isinstance(value, str) and value),
     )
 

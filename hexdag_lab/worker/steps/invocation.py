@@ -30,7 +30,7 @@ from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import corrected_result, editable_schemas, may_take_note
 from .failed_actions import with_doubt
-from .injected import answer_present_call, read_injected
+from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
 from .sent_requests import watch_requests
@@ -66,8 +66,12 @@ class Invocation:
         self._name = self._identity.name
         self._arguments, self._is_cut = text_of(self._identity.arguments, self._attempt.secrets)
         self._injections = call.injections()
-        self._injected = read_injected(self._injections, self._attempt.secrets)
+        self._injected = self._read_injected()
         self._snapshot = ArgumentSnapshot(call.own_arguments() if self._is_action else {}, self._identity.arguments)
+
+    def _read_injected(self) -> InjectedData:
+        # An id that a tool has drawn is not the root's: it is replayed, and may name a new customer.
+        return read_injected(self._injections, self._attempt.secrets, self._scope.root.fresh_values)
 
     def _check_place(self) -> None:
         scope, name, function = self._scope, self._call.name, self._call.function
@@ -248,7 +252,7 @@ class Invocation:
         return self._call.with_values(self._snapshot.lend(restored)) if restored else self._call
 
     def _has_other_subject(self) -> bool:
-        return not self._injected.names <= read_injected(self._injections, self._attempt.secrets).names
+        return not self._injected.names <= self._read_injected().names
 
     def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
         """Return the pass inside the tool. A further try must not get the errors of the last one replayed."""

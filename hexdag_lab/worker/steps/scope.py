@@ -28,6 +28,7 @@ from ..process.withdrawal import Withdrawal
 from ..reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from ..reporter.waits import Abandoned
 from ..safepoint import Displaced
+from .fresh_values import FreshValues
 from .sent_requests import SentRequest
 from .stand_ins import StandInUse
 from .tool_code import ToolCode
@@ -204,6 +205,7 @@ class StepScope:
     tries: Counter[str] = field(default_factory=Counter)
     child_file: str = ""
     at_end: list[Callable[[], None]] = field(default_factory=list)
+    fresh_values: FreshValues = field(default_factory=FreshValues)
 
     @cached_property
     def stand_ins(self) -> StandInUse:

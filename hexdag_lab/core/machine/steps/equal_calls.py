@@ -11,6 +11,7 @@ from itertools import count
 from ...runs.steps import StepIntent, step_key
 from .passes import ScopePass
 from .record import StepEntry
+from .replay_rules import UNCHANGED
 
 
 def match_by_injected(current: ScopePass, intent: StepIntent) -> StepIntent | None:
@@ -29,7 +30,7 @@ def match_by_injected(current: ScopePass, intent: StepIntent) -> StepIntent | No
     if best is None:
         needs_vote = intent.needs_vote or any(_has_taken_record_of(current, entry, intent) for entry in taken)
         return replace(intent, key=free_key, needs_vote=needs_vote)
-    if best.intent.subject not in ("", intent.subject) and not intent.is_quiet:
+    if best.intent.subject and not intent.has_subject_of(best.intent) and not intent.is_quiet:
         return None  # another task may still come for that record
     return replace(intent, key=best.key)
 
@@ -52,14 +53,23 @@ def _equal_calls(current: ScopePass, intent: StepIntent) -> tuple[list[StepEntry
 def _may_match(entry: StepEntry, intent: StepIntent) -> bool:
     if not entry.intent.subject:  # as from release 0.7, which went by the order
         return entry.key == intent.key
-    return intent.is_keyed or entry.intent.subject == intent.subject
+    return intent.is_keyed or intent.has_subject_of(entry.intent)
 
 
-def _likeness(recorded: StepIntent, intent: StepIntent) -> tuple[bool, int]:
-    return recorded.subject == intent.subject, len(set(recorded.injected_ids) & set(intent.injected_ids))
+def _likeness(recorded: StepIntent, intent: StepIntent) -> tuple[bool, bool, int]:
+    shared_fields = set(recorded.injected_ids) & set(intent.injected_ids)
+    return intent.has_exact_subject_of(recorded), intent.has_subject_of(recorded), len(shared_fields)
 
 
 def _has_taken_record_of(current: ScopePass, entry: StepEntry, intent: StepIntent) -> bool:
-    """In a keyed item, a call with other data may have come first. This one must not act again unasked."""
+    """A call with other data may have come first. This one must not act again unasked."""
     origin = current.state.steps.entries.get(entry.origin, entry)
-    return origin.intent.subject == intent.subject != entry.intent.subject
+    if not intent.has_subject_of(origin.intent) or intent.has_exact_subject_of(entry.intent):
+        return False
+    if intent.has_exact_subject_of(origin.intent) or not intent.has_subject_of(entry.intent):
+        return True
+    # Only random ids tell the three apart. Unchanged code goes on where it had stopped, unless its tasks have swapped.
+    if intent.is_keyed or current.owns(origin):
+        return False
+    is_swapped = _likeness(origin.intent, intent) > _likeness(origin.intent, entry.intent)
+    return is_swapped or current.restart_since(origin) not in UNCHANGED

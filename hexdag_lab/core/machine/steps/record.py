@@ -106,7 +106,8 @@ class StepEntry:
         own = self.intent
         if later.name != own.name or later.key == own.key:
             return False
-        if later.subject != own.subject and (later.is_idempotent or not later.is_keyed):
+        is_same_case = later.is_keyed or later.has_subject_of(own)
+        if not is_same_case or (later.is_idempotent and not later.has_exact_subject_of(own)):
             return False
         if later.digest == own.digest or (own.identity and later.identity == own.identity):
             return True

@@ -32,7 +32,7 @@ def match_earlier(current: ScopePass, intent: StepIntent, left_out: list[StepEnt
         alike = [name for name in new if name in old and is_same_but_for_prose(old[name], new[name])]
         is_free = not current.owns(entry) and entry.id not in offered
         shared_words = set(entry.arguments.split()) & set(intent.arguments.split())
-        is_same_case = entry.intent.subject == intent.subject
+        is_same_case = intent.has_subject_of(entry.intent)
         return is_same_case, len(alike), is_free, entry.has_result, not entry.is_superseded, len(shared_words)
 
     best = max(candidates, key=likeness)
@@ -70,7 +70,7 @@ def _is_reworded(current: ScopePass, entry: StepEntry, intent: StepIntent) -> bo
     if current.owns(entry) or not entry.has_result or entry.stamp.cleanups != current.scope.stamp.cleanups:
         return False
     # In a keyed item, injected data makes no call new: it may be the reworded conversation.
-    if entry.intent.is_cut or (entry.intent.subject != intent.subject and not intent.is_keyed):
+    if entry.intent.is_cut or not (intent.is_keyed or intent.has_subject_of(entry.intent)):
         return False
     if entry.intent.arguments == intent.arguments:  # they differ behind a mask
         return False

@@ -39,7 +39,7 @@ def adopt_action(announced: AnnouncedStep, match: CaseMatch) -> StepGrant | None
 
 def _is_equal(entry: StepEntry, announced: AnnouncedStep) -> bool:
     old, new = entry.intent, announced.intent
-    if old.subject and new.subject and old.subject != new.subject and not are_both_keyed(old, new):
+    if old.subject and new.subject and not old.has_subject_of(new) and not are_both_keyed(old, new):
         return False
     return old.key == new.key or old.digest == new.digest or differ_only_in_types(old, new)
 

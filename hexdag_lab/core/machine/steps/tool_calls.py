@@ -137,7 +137,16 @@ class AnnouncedCall(AnnouncedStep):
     def _replay(self, recorded: StepEntry) -> StepGrant:
         self._drop_old_request()
         grant = self.record(recorded.state, replays=recorded.id, diverges=not self.current.has_repeated(recorded))
-        return grant._replace(why=self._replay_warning(recorded))
+        return grant._replace(why=self._replay_warning(recorded) or self._fresh_value_warning(recorded))
+
+    def _fresh_value_warning(self, recorded: StepEntry) -> str:
+        """A random id is nearly always that of a request. But the node may have made it for a new customer."""
+        if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
+            return ""
+        return (
+            f"{self.intent.name} is replayed, although its injected data has a new random value or time. "
+            "If that says whose case it is, make it in a tool. If not, begin its field's name with _"
+        )
 
     def _replay_warning(self, recorded: StepEntry) -> str:
         """Say so if the user may expect a replayed action to run, as after filling in a stub."""
