@@ -79,8 +79,10 @@ def test_a_change_is_approved_in_a_cell_and_taken_into_the_notebook(open_noteboo
     approve_button(page).click()
     page.get_by_text("queue · v2").wait_for()
     run_cell(page, 2)
-    page.get_by_role("button", name="Take this version").click()
     cells = page.locator(".jp-Cell")
+    expect(cells.nth(2)).to_contain_text("which your code lacks")
+    expect(cells.nth(2)).not_to_contain_text("pull(FILE)")
+    page.get_by_role("button", name="Take this version").click()
     expect(cells.nth(1)).to_contain_text("coached")
     for number in (1, 2):
         cells.nth(number).locator(".cm-content").click()

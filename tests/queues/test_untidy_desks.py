@@ -52,6 +52,10 @@ def try_params(desk, cases=30, **params):
     return proposal
 
 
+def report_of(desk, proposal):
+    return case_report(desk.state, desk.state.proposals[proposal.id])
+
+
 def test_ratings_and_tests_see_an_action_inside_another(lab):
     desk = open_desk(lab, is_nested=True, tests=[small])
     assert [case.tests["small"] for case in desk.cases.values()] == [False, True]
@@ -66,7 +70,7 @@ def test_ratings_and_tests_see_an_action_inside_another(lab):
 def test_dropping_the_only_call_passes_only_if_another_case_still_acts(lab, most, cases, otherwise, tone):
     desk = open_desk(lab)
     proposal = try_params(desk, cases, most=most, otherwise=otherwise)
-    report = case_report(desk.state, desk.state.proposals[proposal.id])
+    report = report_of(desk, proposal)
     assert report["tone"] == tone
     assert report["headline"].startswith("Fixes 1" if tone == "ok" else "Never calls refund")
 
@@ -138,3 +142,41 @@ def test_a_test_that_trips_over_a_filtered_case_says_so(lab):
     desk.add({"a": 1})
     desk.wait(PATIENCE)
     assert "reply has skipped this case" in desk.cases["a"].checks["polite"].why
+
+
+def test_reworded_results_are_counted_apart(lab):
+    @hx.node(each="tickets")
+    def solve(texts, side=0):
+        return {"answers": [texts[side]]}
+
+    paid = "We have paid you $40."
+    proposed = {
+        "same": paid,
+        "wording": "Your $40 are on their way.",
+        "amount": "We have paid you $90.",
+        "currency": "We have paid you €40.",
+        "label": "paid $40",
+    }
+    desk = lab.queue("desk", hx.Dag.of(solve))
+    desk.add({key: [paid, text] for key, text in proposed.items()})
+    desk.wait(PATIENCE)
+    groups = report_of(desk, try_params(desk, side=1))["groups"]
+    assert [group["keys"] for group in groups] == [["amount", "currency", "label"], ["wording"]]
+
+
+def test_a_fix_is_no_longer_green_once_its_rating_has_changed(lab):
+    desk = open_desk(lab)
+    proposal = try_params(desk, most=100)
+    assert report_of(desk, proposal)["tone"] == "ok"
+    desk.rate("bad", "good")
+    assert report_of(desk, proposal)["tone"] == "warn"
+    assert proposal.test().broken == ["bad"]
+    assert "test it again" not in report_of(desk, proposal)["headline"]
+
+
+@pytest.mark.parametrize("budget", [None, hx.Budget(cost=20), hx.Budget(cost=20, per="day")])
+def test_the_offer_says_that_a_test_is_paid_on_top_of_a_budget(lab, budget):
+    desk = open_desk(lab, budget=budget)
+    proposal = desk.set_params("solve", {"most": 100}, by=ME)
+    for text in (proposal.estimate_test().text, report_of(desk, proposal)["about"]):
+        assert ("on top of the queue's budget" in text) == (budget is not None)

@@ -110,6 +110,7 @@ def test_after_a_pull_an_edit_is_proposed_again(lab, tmp_path, runs_between):
     original = file.read_text()
     file.write_text(original.replace("{}", "{1: 2}"))
     assert "Undo your edit" in cell().cell_status.text
+    assert "pull(FILE)" in cell().cell_status.text
     file.write_text(original)
     in_kernel = runpy.run_path(str(file))["dag"]
     desk.pull(file)

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import Literal, NamedTuple
 
 from ..base.wording import counted, listed
-from ..runs.action_diff import ActionChange, amounts_in, diff_actions
+from ..runs.action_diff import ActionChange, ChangeKind, amounts_in, diff_actions
 from ..runs.case_runs import CaseRun, ComparedCase
 from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
 from .figures import HoldoutVerdict
@@ -106,8 +106,13 @@ class CasesSummary:
 
     @property
     def other_results(self) -> list[str]:
-        """The cases in which a stage's result differs."""
-        return [case.key for case in self._paired if case.current[0].results != case.proposed[0].results]
+        """The cases in which a stage's result differs in more than its wording."""
+        return [case.key for case in self._paired if _result_change(case) == "changed"]
+
+    @property
+    def reworded_results(self) -> list[str]:
+        """The cases whose results differ only in prose."""
+        return [case.key for case in self._paired if _result_change(case) == "text"]
 
     @property
     def read_today(self) -> list[str]:
@@ -303,6 +308,15 @@ def _count_row(
 def _is_paired(case: ComparedCase) -> bool:
     """A run that was cut short would look as if it had dropped actions, and saved money."""
     return all(runs and runs[0].outcome != "not_checked" for runs in (case.current, case.proposed))
+
+
+def _result_change(case: ComparedCase) -> ChangeKind | None:
+    old, new = case.current[0], case.proposed[0]
+    if old.results == new.results:
+        return None
+    if old.result_facts and old.result_facts == new.result_facts:
+        return "text"
+    return "changed"
 
 
 def _has_raised(case: ComparedCase, test: str) -> bool:

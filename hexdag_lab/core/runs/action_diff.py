@@ -138,6 +138,17 @@ def is_same_but_for_prose(old: Any, new: Any) -> bool:
     return bool(old == new) and isinstance(old, bool) == isinstance(new, bool)
 
 
+def strip_wording(value: Any) -> Any:
+    """Return JSON data in which each piece of prose is reduced to its numbers, addresses and currencies."""
+    if isinstance(value, Mapping):
+        return {name: strip_wording(inner) for name, inner in value.items()}
+    if isinstance(value, list | tuple):
+        return [strip_wording(inner) for inner in value]
+    if isinstance(value, str) and (facts := _facts_in(value)) is not None:
+        return {"prose": sorted(facts.union(_CURRENCY.findall(value)))}
+    return value
+
+
 def is_prose(value: Any) -> bool:
     return isinstance(value, str) and _facts_in(value) is not None
 

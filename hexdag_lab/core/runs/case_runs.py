@@ -31,6 +31,7 @@ class CaseRun:
         price: What the case would cost on this side, with the answers that were replayed; None if that is unknown.
         paid: What this run has cost the test.
         has_read_today: Whether it has made a lookup that the recording lacks.
+        result_facts: A digest of all results that stays the same if their prose is reworded; empty if unknown.
     """
 
     outcome: Literal["done", "failed", "not_checked"] = "done"
@@ -43,6 +44,7 @@ class CaseRun:
     price: Fraction | None = Fraction(0)
     paid: Fraction = Fraction(0)
     has_read_today: bool = False
+    result_facts: str = ""
 
 
 @record

@@ -38,7 +38,7 @@ class CellStatus(NamedTuple):
         proposal: The id of the proposal with these edits; empty if there is none.
         conflicts: The nodes that both the cell and the queue have changed.
         behind: The nodes that only the queue has changed, or has taken back.
-        differs: Whether the queue runs anything else than the cell has.
+        differs: Whether the queue runs anything other than the cell's code and inputs.
     """
 
     text: str
@@ -87,11 +87,14 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     state = connection.feed(name).state
     if id_:
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
-    text = "\n".join([describe_version(state), *lines])
     conflicts = _nodes(merge.conflicts)
     behind = _nodes([*merge.behind, *merge.reverted])
+    has_button = False
     if (conflicts or behind) and in_cell():
-        screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
+        has_button = screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
+    if (merge.conflicts or merge.behind) and not has_button:
+        lines.append(f"lab.queue({name!r}).pull(FILE) writes the queue's version into a file.")
+    text = "\n".join([describe_version(state), *lines])
     return CellStatus(text, id_, conflicts, behind, bool(lines))
 
 
@@ -146,13 +149,12 @@ def _update_proposal(connection: Connection, name: str, change: Changeset, own: 
 
 def _describe(name: str, merge: CellMerge) -> Iterator[str]:
     queue = f"lab.queue({name!r})"
-    take = f"{queue}.pull(FILE) writes that version into a file"
     if merge.conflicts:
         yield f"Nothing is proposed, because both you and the queue have changed {listed(merge.conflicts)}."
-        yield f"Undo your edit, take the queue's version, run this again, and then repeat your edit. {take}."
+        yield "Undo your edit, take the queue's version, run this again, and then repeat your edit."
         yield f"{queue}.reload(NODE) proposes yours instead."
     if merge.behind:
-        yield f"It has an approved change of {listed(merge.behind)}, which your code lacks. {take}."
+        yield f"It has an approved change of {listed(merge.behind)}, which your code lacks."
     for id_ in dict.fromkeys(merge.rejected.values()):
         parts = listed([part for part, proposal in merge.rejected.items() if proposal == id_])
         again = f"{queue}.propose(lab.proposal({id_!r}).changeset)"

@@ -91,8 +91,10 @@ def _bundle(nodes: list[str], edits: CellEdits) -> Bundle:
     return Bundle(_offer_of(head, edits.cells))
 
 
-def display_queue_offer(behind: CellsBehind) -> None:
-    """Offer a queue's version below its cell, if it can be merged into the cells that the kernel has run."""
+def display_queue_offer(behind: CellsBehind) -> bool:
+    """Offer a queue's version below its cell, if it can be merged into the cells that the kernel has run.
+
+    Return whether it was offered."""
     from IPython.display import publish_display_data
 
     from ...lab.pull.cell_edits import cell_edits, executed_cells  # libcst is slow to load
@@ -100,12 +102,13 @@ def display_queue_offer(behind: CellsBehind) -> None:
 
     shell = current_shell()
     if shell is None or shell.history_manager is None:
-        return
+        return False
     project = Project(executed_cells(shell.history_manager.input_hist_raw), executed=True)
     edits = cell_edits(behind.state, behind.nodes, project, behind.earlier)
     if edits.cells:
         head = " ".join([f"The queue has an approved version of {listed(behind.nodes)}.", *edits.notes])
         publish_display_data(_offer_of(head, edits.cells, advice="Run the changed cells, and then this one."))
+    return bool(edits.cells)
 
 
 def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:

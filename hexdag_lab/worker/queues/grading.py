@@ -14,6 +14,7 @@ from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.field_types import encodable
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import shortened
+from ...core.runs.action_diff import strip_wording
 from ...core.runs.attempt import Task
 from ...core.runs.case_runs import CaseRun
 from ...core.runs.dry_run import DryRun
@@ -60,7 +61,7 @@ def grade(
     try:
         if rating is not None and (rating.value == "good" or rating.expect):
             rated = check_rating(rating, run, recorded, read)
-        results = {stage: digest_of(run.result_data(stage, read)) for stage in run.results}
+        results = {stage: run.result_data(stage, read) for stage in run.results}
         used = {call.name for call in recorded.calls}
         may_go = used if len(used) == 1 else set()  # a test may forbid the only call
         doubt = why_renamed(run, recorded) or why_idle(run, recorded, read, may_go)
@@ -77,7 +78,8 @@ def grade(
         tests=FrozenDict({name: check.passed for name, check in checks.items()}),
         judges=tuple(name for name, check in checks.items() if check.is_judge),
         actions=tuple(call.for_diff() for call in run.actions),
-        results=FrozenDict(results),
+        results=FrozenDict({stage: digest_of(result) for stage, result in results.items()}),
+        result_facts=digest_of(strip_wording(results)),
     )
 
 

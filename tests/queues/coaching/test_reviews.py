@@ -3,6 +3,8 @@
 import re
 import threading
 
+import pytest
+
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.case_tests.start import choose_cases
@@ -142,12 +144,13 @@ def test_an_assistant_fixes_cases_and_hears_of_the_test(lab, desk):
     assert not CONTENT.search(str([without_rows.bad_cases(), without_rows.proposal(id_), without_rows.inbox()]))
 
 
-def test_a_failed_revision_is_no_trouble_once_the_proposal_is_approved(lab, desk):
+@pytest.mark.parametrize(("choice", "outcome"), [("approve", "APPLIED"), ("reject", "REJECTED")])
+def test_a_failed_revision_is_no_trouble_once_a_person_has_decided(lab, desk, choice, outcome):
     with ScriptedEndpoint(in_turn(*[answer(14)] * 4)) as model:
         lab.add_agent(hx.LLMAgent("coach", model="scripted", url=model.url, reads="solve", votes=False))
         proposal = desk.tell("coach", "Fix the bad cases").wait(PATIENCE)
         proposal.test().wait(PATIENCE)
         desk.feed.wait(lambda state: bool(troubles(state)), PATIENCE)
-        proposal.vote(lab.owner.id, "approve")
-        assert proposal.wait(PATIENCE) == "APPLIED"
+        proposal.vote(lab.owner.id, choice)
+        assert proposal.wait(PATIENCE) == outcome
         assert troubles(desk.state) == []

@@ -96,7 +96,7 @@ def _unfinished_proposal(state: RunState, agent: str) -> str:
     replaced = {p.in_reply_to for p in own}
     candidates = [p for p in own if p.state is ProposalState.OPEN] or [p for p in own if p.id not in replaced]
     latest = max(candidates, key=lambda p: (p.at, p.id), default=None)
-    if latest is None or _why_settled(latest):
+    if latest is None or why_settled(latest):
         return ""
     return latest.id if latest.state is ProposalState.OPEN or latest.requests else ""
 
@@ -153,7 +153,7 @@ def is_revisable(proposal: Proposal) -> bool:
 
 def _ask_for_revision(step: Step, proposal: Proposal) -> None:
     state = step.state
-    if proposal.by not in repliers(state.seats) or not is_revisable(proposal) or _why_settled(proposal):
+    if proposal.by not in repliers(state.seats) or not is_revisable(proposal) or why_settled(proposal):
         return
     if missing_votes(proposal):  # one revision answers all reviewers
         return
@@ -229,11 +229,11 @@ def _why_needless(state: RunState, turn: AgentTurn) -> str:
     if turn.occasion == "repair" and not _has_failed(state, turn.node):
         return f"{turn.node} no longer needs a repair"
     if turn.occasion == "revision":
-        return _why_settled(state.proposals[turn.proposal])
+        return why_settled(state.proposals[turn.proposal])
     return ""
 
 
-def _why_settled(proposal: Proposal) -> str:
+def why_settled(proposal: Proposal) -> str:
     """Why a proposal needs no revision, whatever was requested; empty if it may."""
     if proposal.state in (*_ACCEPTED, ProposalState.WITHDRAWN, ProposalState.SUPERSEDED):
         return f"its proposal is {proposal.state.lower()}"

@@ -14,7 +14,8 @@ from ...base.safe_text import safe_line
 from ...base.wording import counted, dollars, first_few, shortened
 from ...evidence.case_summary import CasesSummary, ComparedRow
 from ...proposals.proposal import Proposal
-from ..case_tests.results import summary_of, test_of, why_outdated
+from ..case_tests.results import has_new_criteria, summary_of, test_of, why_outdated
+from ..queues.case_offer import budget_note
 from ..state import RunState
 
 MAX_NAMED = 5  #: keys in a line
@@ -81,7 +82,7 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     test = test_of(state, proposal.id)
     summary = summary_of(state, proposal.id)
     if test is None or summary is None:
-        return None if proposal.terminal else UNTESTED
+        return None if proposal.terminal else {**UNTESTED, "about": budget_note(state)}
     price = f", for {dollars(test.paid)}" if test.paid else ""
     report = CaseReport(
         status="running" if test.is_running else "ended",
@@ -102,6 +103,10 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
         report["about"] = f"On v{test.version} it said: {report['headline']}"
         report["headline"] = f"This test is outdated, because {why_outdated(state, test)}."
         report["verdict"] = ""
+    elif not proposal.terminal and has_new_criteria(state, test):  # what it calls fixed may be wrong by now
+        report["headline"] += " Ratings or tests have changed since, so test it again."
+        if report["tone"] != "bad":
+            report["tone"] = "warn"
     return report
 
 
@@ -182,6 +187,7 @@ def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
     yield group(summary.fixed, "fixed")
     yield group(summary.varies, "varying by chance")
     yield group(summary.other_results, "with other results")
+    yield group(summary.reworded_results, "with reworded results")
     yield group(summary.read_today, "with a lookup of today's data")
 
 

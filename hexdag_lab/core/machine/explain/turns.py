@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from ...base.safe_text import safe_line
 from ...base.secrets import masked_text
 from ...base.wording import shortened
-from ...proposals.proposal import ProposalState
 from ...proposals.turn import AgentFailure, AgentTurn
 from ..discussion.events import TurnBegan, TurnEnded
+from ..discussion.turns import why_settled
 from ..proposals.apply_proposal import missing_votes
 from ..state import RunState
 
@@ -64,12 +64,12 @@ def failed_agents(state: RunState) -> dict[str, str]:
 
 
 def _needless_revisers(state: RunState) -> Iterator[str]:
-    """Yield the agents that have failed to revise a proposal which was then applied as it stood."""
+    """Yield the agents that have failed to revise a proposal which no longer needs a revision."""
     latest = {turn.agent: turn for turn in state.discussion.turns}
     for agent, turn in latest.items():
         proposal = state.proposals.get(turn.proposal)
-        is_applied = proposal is not None and proposal.state is ProposalState.APPLIED
-        if is_applied and state.discussion.failures.get(agent) == AgentFailure("propose", turn.why):
+        is_settled = proposal is not None and bool(why_settled(proposal))
+        if is_settled and state.discussion.failures.get(agent) == AgentFailure("propose", turn.why):
             yield agent
 
 

@@ -23,14 +23,16 @@ class CasesOffer(NamedTuple):
         rated: The number of rated cases.
         drawn: The number of other done cases.
         price: In dollars, if each case costs what it did, on both sides, and the bad ones are fixed. Replayed answers
-            make a test cheaper. A dearer model, or cases that vary, make it dearer.
+            make a test cheaper. It costs more with a more expensive model, or if cases vary.
         unmarked: The tools without `@hx.tool` that the queue's agents have used. They really run.
+        note: Says that the price comes on top of the queue's budget; empty if the queue has none.
     """
 
     rated: int
     drawn: int
     price: float
     unmarked: tuple[str, ...]
+    note: str = ""
 
     @property
     def warning(self) -> str:
@@ -41,16 +43,17 @@ class CasesOffer(NamedTuple):
 
     @property
     def text(self) -> str:
-        """All of this in a sentence or two."""
+        """The offer in words."""
         price = f", for about {dollars(self.price)}" if self.price else ""
-        return f"A dry run of {counted(self.rated + self.drawn, 'past case')}{price}. {self.warning}".strip()
+        size = f"A dry run of {counted(self.rated + self.drawn, 'past case')}{price}."
+        return " ".join(filter(None, (size, self.note, self.warning)))
 
     def __repr__(self) -> str:
         return self.text
 
 
 def offer_test(state: RunState, cases: int = DEFAULT_CASES, test: PastCaseTest | None = None) -> CasesOffer:
-    """Return what a test with so many drawn cases would run, beyond the results of an earlier `test`."""
+    """Return what a test of `cases` drawn cases would run, without those that an earlier `test` has settled."""
     queue = queue_of(state)
     roles = cases_to_run(state, cases, test)
     price = 0.0
@@ -60,4 +63,11 @@ def offer_test(state: RunState, cases: int = DEFAULT_CASES, test: PastCaseTest |
             price += 2 * pairs * float(case.cost)
     rated = sum(role in ("bad", "good") for role in roles.values())
     unmarked = {tool for stage in graph_of(state).stages for tool in state.steps.of_node(stage).unmarked}
-    return CasesOffer(rated, len(roles) - rated, price, tuple(sorted(unmarked)))
+    return CasesOffer(rated, len(roles) - rated, price, tuple(sorted(unmarked)), budget_note(state))
+
+
+def budget_note(state: RunState) -> str:
+    """Tests leave the budget to real cases, so together they can cost twice as much."""
+    if state.budget is None or state.budget.cost is None:
+        return ""
+    return "Tests are paid on top of the queue's budget."

@@ -96,7 +96,8 @@ def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
     if proposal.call is not None:
         return only_by_its_node(proposal.id, "tried out")
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None or not proposal.changes_graph:
-        text = f"{proposal.id} is {proposal.state}, and only an open proposal that changes the graph can be tried out"
+        verb = "tried out" if m.cases is None else "tested"
+        text = f"{proposal.id} is {proposal.state}, and only an open proposal that changes the graph can be {verb}"
         return AlreadyDecided(text, rule="decided", fix="propose it again")
     if m.seen and m.seen != proposal.seen:
         return signatures.moved_on(proposal, "try it")
