@@ -253,7 +253,7 @@ class ProposalHandle(ProposalView):
     def estimate_test(self, cases: int = DEFAULT_CASES) -> CasesOffer:
         """Return how many cases `test` would run, about what that costs, and which tools would really run."""
         state = self._state
-        return offer_test(state, check_cases(state, cases), test_of(state, self._id))
+        return offer_test(state, self._id, check_cases(state, cases))
 
     def test(
         self,
@@ -267,11 +267,11 @@ class ProposalHandle(ProposalView):
         """Run a queue's past cases dry, as proposed and as it is now, and compare the two. Read the code first.
 
         Model calls are paid. Tools without `@hx.tool` really run, and a warning names them. Calling this again keeps
-        the results so far, and runs only the cases that are new, rated anew or not checked.
+        the results so far, and runs only the cases that are new, have a new rating, or were not checked.
 
         Args:
             cases: How many done cases to draw at random, besides all rated ones.
-            budget: The most that it may cost, in dollars. Tests do not use the money of real cases.
+            budget: The most that it may cost, in dollars. Tests are paid on top of the queue's budget.
             by: The queue's owner, or a person whose vote would be enough. Defaults to the lab's owner.
             via: Where the request was made, for the audit.
             seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.
@@ -295,7 +295,7 @@ class ProposalHandle(ProposalView):
 
     @property
     def last_test(self) -> ProposalTest | None:
-        """Its test on past cases, whoever has started it; None if there was none."""
+        """Its latest test on past cases; None if nobody has started one."""
         if test_of(self._state, self._id) is None:
             return None
         return ProposalTest(self._connection, self._run_id, self._id, card=self)

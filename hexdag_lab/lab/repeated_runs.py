@@ -19,7 +19,7 @@ from .run_index import MAX_EARLIER_RUNS, run_ids
 
 
 def warn_of_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, Kept]) -> None:
-    """It goes by nodes and inputs, because a model words each action anew."""
+    """It goes by nodes and inputs, because a model rewords each action."""
     if text := connection.run(_repeated_work(connection.store, dag, inputs, is_interactive=in_kernel())):
         warnings.warn_explicit(f"{text}. {USE_A_DRY_RUN}", UserWarning, "a new run", 0)
 

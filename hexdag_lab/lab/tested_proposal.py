@@ -26,7 +26,7 @@ MAX_NAMED = 5  #: cases in a warning
 def check_cases(state: RunState, cases: object) -> int:
     """Return the number of cases to draw, or raise if a test cannot draw them."""
     if state.queue is None:
-        text = f"{state.run} is no queue, so it has no past cases"
+        text = f"{state.run} is not a queue, so it has no past cases"
         raise Refused(text, rule="queue", fix="use try_out(), or hexdag-lab try in a terminal")
     if isinstance(cases, bool) or not isinstance(cases, Integral):
         raise TypeError(f"cases must be a whole number, not {cases!r}; to have a certain case tested, rate it")
@@ -51,12 +51,12 @@ class ProposalTest:
 
     @property
     def fixed(self) -> list[str]:
-        """The keys of the cases that are right only as proposed, in all of four runs a side."""
+        """The keys of the cases that are right only as proposed, in all four runs of each side."""
         return self._result().fixed
 
     @property
     def broken(self) -> list[str]:
-        """The keys of the cases that are wrong, or fail, only as proposed, in all of four runs a side."""
+        """The keys of the cases that are wrong, or fail, only as proposed, in all four runs of each side."""
         return self._result().broken
 
     @property
@@ -126,7 +126,7 @@ class ProposalTest:
         The DataFrame has the columns of `Comparison.changed_actions`: item, tool, change, before and after.
         """
         summary = self._result()
-        if summary.not_checked:
+        if summary.not_checked:  # a case without rows would look unchanged
             warn_user(safe_line(f"not checked: {first_few(summary.not_checked, MAX_NAMED)}"), UserWarning)
         return CasesResult.of(summary).changed_actions()
 
@@ -149,6 +149,7 @@ class ProposalTest:
         return self._summary(wait(self._feed, self._has_ended, timeout, _nobody, mentions_rejections=False))
 
     def _check_led(self) -> None:
+        """Without a leader, a wait would never end."""
         state = self._feed.state
         if not self._has_ended(state) and not self._connection.goes_on(state.run):
             text = f"the test of {self._id} has not ended, and no process works on it"
@@ -166,6 +167,7 @@ class ProposalTest:
         return summary
 
     def __repr__(self) -> str:
+        # Unlike the results, this does not wait, because debuggers and notebooks call it unasked.
         state = self._feed.state
         report = case_report(state, state.proposals[self._id])
         if report is None:

@@ -180,3 +180,14 @@ def test_the_offer_says_that_a_test_is_paid_on_top_of_a_budget(lab, budget):
     proposal = desk.set_params("solve", {"most": 100}, by=ME)
     for text in (proposal.estimate_test().text, report_of(desk, proposal)["about"]):
         assert ("on top of the queue's budget" in text) == (budget is not None)
+
+
+def test_the_offer_for_a_revision_counts_the_cases_that_were_broken(lab):
+    def is_paid(solve):
+        return solve == "paid"
+
+    desk = open_desk(lab, tests=[is_paid])
+    first = try_params(desk, most=0, otherwise="no")
+    assert first.last_test.broken == ["fine"]
+    revision = desk.set_params("solve", {"most": 100}, by=ME, in_reply_to=first.id)
+    assert revision.estimate_test(cases=0).drawn == 1

@@ -123,7 +123,7 @@ class CasesSummary:
     def action_changes(self) -> Mapping[str, list[ActionChange]]:
         """How the actions of the first runs differ, for the cases in which they do."""
         changes = {case.key: diff_actions(case.current[0].actions, case.proposed[0].actions) for case in self._paired}
-        return {key: found for key, found in changes.items() if found}
+        return {key: of_case for key, of_case in changes.items() if of_case}
 
     @cached_property
     def unused_tools(self) -> list[str]:
@@ -171,7 +171,7 @@ class CasesSummary:
 
     @property
     def headline(self) -> str:
-        """The answer in a sentence or two, such as "Fixes 5 rated cases, and breaks none."."""
+        """The answer in a sentence or two: what the proposal fixes and breaks."""
         total = len(self.cases)
         if self.running:
             return f"Testing: {total - len(self.running)} of {counted(total, 'case')} done."
@@ -209,7 +209,7 @@ class CasesSummary:
 
     @cached_property
     def rows(self) -> list[ComparedRow]:
-        """The rows of the card, but for the prices."""
+        """The rows of the card, except the prices."""
         others = [case for case in self.cases if not case.is_rated]
         rows = [self._rated_row("bad"), self._rated_row("good")]
         tests = {name for case in self.cases for run in case.current + case.proposed for name in run.tests}
@@ -223,7 +223,7 @@ class CasesSummary:
 
     @cached_property
     def _ruling(self) -> Ruling:
-        if self.running:  # whoever watches a verdict move can stop at a lucky moment
+        if self.running:  # an interim verdict would tempt people to stop at a lucky moment
             return Ruling("unchecked", "The test has not ended.")
         ruling = rule_on_cases(self.cases, self.earlier_looks)
         if ruling.verdict == "better" and self.unused_tools:
@@ -262,9 +262,9 @@ class CasesSummary:
 
     def _call_rows(self, cases: Sequence[ComparedCase]) -> Iterator[ComparedRow]:
         in_group = _tools_in(run for case in cases for run in case.current[:1] + case.proposed[:1])
-        for tool in sorted(_tools_in(run for case in self._paired for run in (case.current[0], case.proposed[0]))):
+        runs = [run for case in self._paired for run in (case.current[0], case.proposed[0])]
+        for tool in sorted(_tools_in(runs)):
             yield self._call_row(tool, cases if tool in in_group else self.cases)
-            runs = [run for case in self._paired for run in (case.current[0], case.proposed[0])]
             amounts = amounts_in([call for run in runs for call in run.actions], tool)
             sums = (self._sum_row(tool, argument) for argument in sorted(amounts))
             yield from (row for row in sums if row.current != row.proposed)
@@ -278,7 +278,7 @@ class CasesSummary:
         label = f"calls of {tool} in {self._name_group(cases)}"
         row = _count_row("calls", tool, label, cases, lambda _, run: sum(call.tool == tool for call in run.actions))
         changes = [
-            (key, one.change) for key in row.keys for one in self.action_changes.get(key, ()) if one.tool == tool
+            (key, call.change) for key in row.keys for call in self.action_changes.get(key, ()) if call.tool == tool
         ]
         kinds: Counter[str] = Counter(kind for _, kind in changes)
         kinds["reworded"] = kinds.pop("text", 0)

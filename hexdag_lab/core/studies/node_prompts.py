@@ -28,7 +28,7 @@ _PYTHON = "node.py"  #: the key under which a text is read as code
 
 def sentences_of(spec: NodeSpec) -> dict[str, str]:
     """Return a node's strings of several words, by their places: "PROMPT", or "solve#2" for the second in `solve`."""
-    found = {f"{spec.name}.{name}": value for name, value in own_params(spec).items() if type(value) is str}
+    by_place = {f"{spec.name}.{name}": value for name, value in own_params(spec).items() if type(value) is str}
     if (source := full_source(spec)) is None:
         return {}
     for part in source.definitions:
@@ -36,8 +36,8 @@ def sentences_of(spec: NodeSpec) -> dict[str, str]:
         texts = list(filter(_may_be_prompt, strings_in(runnable_text(part))))
         for number, text in enumerate(texts, 1):
             is_whole = part.kind == "constant" and len(texts) == 1
-            found[name if is_whole else f"{name}#{number}"] = text
-    return {name: text for name, text in found.items() if _may_be_prompt(text)}
+            by_place[name if is_whole else f"{name}#{number}"] = text
+    return {name: text for name, text in by_place.items() if _may_be_prompt(text)}
 
 
 def _may_be_prompt(text: str) -> bool:
@@ -46,7 +46,7 @@ def _may_be_prompt(text: str) -> bool:
 
 
 def strings_in(code: str) -> list[str]:
-    """Return the strings of some code, but for keys and docstrings. Each piece of an f-string counts by itself."""
+    """Return the strings of some code, except keys and docstrings. Each piece of an f-string counts by itself."""
     templates = [_template_of(literal) for literal in _literals(code) if not literal.is_key]
     return [piece for template in templates for piece in template.text.split(MARK)]
 

@@ -26,11 +26,11 @@ def merge_agent_prompts(space: Workspace, history: NodeHistory, file_of: Callabl
             places = [place for place, _ in space.project.statements(file)]
             if any(wanted in strings_in(place.text) for place in places):
                 continue
-            found = [place for place in places if earlier.intersection(strings_in(place.text))]
-            found = [place for place in found if piece.name in place.text] or found
-            if found:
-                text = replace_strings(found[-1].text, dict.fromkeys(earlier, wanted))
-                space.project = space.project.replaced(found[-1], text)
+            matches = [place for place in places if earlier.intersection(strings_in(place.text))]
+            matches = [place for place in matches if piece.name in place.text] or matches
+            if matches:
+                text = replace_strings(matches[-1].text, dict.fromkeys(earlier, wanted))
+                space.project = space.project.replaced(matches[-1], text)
                 space.taken |= {history.last.version.number}
             elif history.last.spec.code.has_new_prompt:
                 text = f"the prompt of {piece.name} is different in {file} and in the run"

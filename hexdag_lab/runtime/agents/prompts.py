@@ -31,13 +31,13 @@ class BadCase(NamedTuple):
 
 def read_bad_cases(view: RunView, agent: str) -> list[BadCase]:
     patterns = view.state.seats[agent].reads
-    found = []
+    bad_cases = []
     for case in find_bad_cases(view):
         stages = [stage for stage in case.stages if any(fnmatchcase(stage, pattern) for pattern in patterns)]
         conversations = {stage: conversation_in(case, stage) for stage in stages if not is_private_stage(case, stage)}
         if conversations and case.rating is not None:
-            found.append(BadCase(case.key, case.rating.note, case.rating.expect, conversations))
-    return found
+            bad_cases.append(BadCase(case.key, case.rating.note, case.rating.expect, conversations))
+    return bad_cases
 
 
 def find_bad_cases(view: RunView) -> list[Case]:
@@ -65,7 +65,8 @@ def _sent_names(view: RunView, case: Case, stage: str) -> list[str]:
     """Go by the case's own version, since the newest prompt may not have been sent yet."""
     if case.version is None or stage not in case.stages:
         return []
-    messages = [one["content"] for one in conversation_in(case, stage) if one["role"] not in ("assistant", "tool")]
+    conversation = conversation_in(case, stage)
+    messages = [message["content"] for message in conversation if message["role"] not in ("assistant", "tool")]
     sent = flattened(" ".join(messages))
     sentences = sentences_of(view.versions[case.version - 1].dag.nodes[stage])
     return [name for name, text in sentences.items() if PromptTemplate.parse(text, style_of(text, "")).is_in(sent)]

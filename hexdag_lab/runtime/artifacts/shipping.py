@@ -178,9 +178,10 @@ class Shipping:
 
     def with_texts(self, spec: NodeSpec, texts: Mapping[str, str]) -> str:
         """Store a node's code with other values for some strings, and return its reference."""
-        found = {text for value in spec.params.values() if type(value) is str for text in (value, *strings_in(value))}
-        data = replace_texts(without_key(self.code(spec.blob or "")), texts, found)
-        if not found.issuperset(texts):  # the diff would show a change that does not happen, as with "a" + "b"
+        params = [value for value in spec.params.values() if type(value) is str]
+        replaced = {text for value in params for text in (value, *strings_in(value))}
+        data = replace_texts(without_key(self.code(spec.blob or "")), texts, replaced)
+        if not replaced.issuperset(texts):  # the diff would show a change that does not happen, as with "a" + "b"
             fix = "a person has to make it a global constant first"
             raise SchemaError(f"Python has compiled this prompt of {spec.name} into other strings; {fix}")
         return self._put(data)

@@ -46,7 +46,7 @@ def waiting_line(waiting: list[Proposal]) -> str:
     """Return "2 refund calls wait for you"."""
     if len(waiting) > MAX_COUNTED:
         return f"Over {MAX_COUNTED} decisions wait for you"
-    kinds = {f"{wording.clean(one.call.name, 30)} call" if one.call else "proposal" for one in waiting}
+    kinds = {f"{wording.clean(request.call.name, 30)} call" if request.call else "proposal" for request in waiting}
     kind = kinds.pop() if len(kinds) == 1 else "decision"
     return f"{counted(len(waiting), kind)} {'waits' if len(waiting) == 1 else 'wait'} for you"
 

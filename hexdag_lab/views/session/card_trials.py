@@ -20,7 +20,7 @@ from ..model.changed_items import ChangedItemLists
 from ..model.review_data import OfferData, TriedData
 
 MORE_CASES = 60
-MANY_CASES = 1000  #: beyond so many, one more done case hardly changes a draw, which goes through all keys
+MANY_CASES = 1000  #: done cases, above which a new one does not refresh the offer, since a draw reads all keys
 
 
 class CardTrials:
@@ -77,13 +77,13 @@ def offers_for(state: RunState, id_: str, viewer: str) -> list[OfferData]:
         return {"label": text + price, "cases": cases, "warning": offer.warning, "why_not": why_not}
 
     if test is None or why_outdated(state, test):
-        first = offer_test(state)
+        first = offer_test(state, id_)
         if count := first.rated + first.drawn:
             return [button(f"Test on {counted(count, 'past case')}", DEFAULT_CASES, first)]
         return [{"label": "Test", "cases": 0, "warning": "", "why_not": "No case is done yet."}]
     drawn = sum(key not in queue_of(state).ratings for key in test.cases)
-    missing = offer_test(state, 0, test)
-    more = offer_test(state, drawn + MORE_CASES, test)
+    missing = offer_test(state, id_, 0)
+    more = offer_test(state, id_, drawn + MORE_CASES)
     offers = []
     if count := missing.rated + missing.drawn:
         offers.append(button(f"Test {counted(count, 'unchecked or newly rated case')}", 0, missing))

@@ -145,7 +145,7 @@ class _CaseSelection:
         queue = queue_of(view.state)
         cases = view.cases
         sort = self.wanted.sort
-        for number in self._changed(queue):
+        for number in self._changed_numbers(queue):
             self._found.pop(number, None)
             if number < queue.total and self._matches(case := cases[queue.key_at(number)]):
                 self._found[number] = sort_value(case, sort) if sort else None
@@ -157,7 +157,7 @@ class _CaseSelection:
         order = sorted_by(cells, range(len(numbers)), descending=descending)
         return [queue.key_at(numbers[place]) for place in order]
 
-    def _changed(self, queue: QueueState) -> Iterable[int]:
+    def _changed_numbers(self, queue: QueueState) -> Iterable[int]:
         seen = self._seen
         if seen is None or [column.test for column in seen.tests] != [column.test for column in queue.tests]:
             self._found.clear()

@@ -1,6 +1,6 @@
 """`Budget(item=…)`: what one item of a map may cost, or one case over all its stages.
 
-Tries by `retries=` share the limit. The count starts anew once the map or the case has ended, or the map is changed.
+Tries by `retries=` share the limit. The count starts over once the map or the case has ended, or the map is changed.
 """
 
 from __future__ import annotations

@@ -67,7 +67,7 @@ class CaseTested(Event):
 
 @record
 class CaseTestEnded(Event):
-    """The test of a proposal is over. `why` is set if it has not got through its cases."""
+    """The test of a proposal is over. `why` is set if it ended before all its cases had run."""
 
     proposal: str
     why: str = ""

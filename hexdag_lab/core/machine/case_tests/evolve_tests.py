@@ -100,7 +100,7 @@ def _with_current_run(case: PastCase, stored: StoredRun) -> PastCase:
     return case._replace(current=(*case.current, stored))
 
 
-def _ended(state: RunState, e: ev.CaseTestEnded) -> RunState:
+def _end_test(state: RunState, e: ev.CaseTestEnded) -> RunState:
     state = _with_test(state, state.case_tests.latest(e.proposal)._replace(is_running=False, why=e.why))
     return without_agents_votes(state, e.proposal)
 
@@ -110,5 +110,5 @@ CASE_TESTS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.CaseJobChanged: _job_changed,
     ev.CaseTestCharged: _charge_test,
     ev.CaseTested: _case_tested,
-    ev.CaseTestEnded: _ended,
+    ev.CaseTestEnded: _end_test,
 }

@@ -34,10 +34,11 @@ MAX_AT_ONCE = 16  #: cases of a job. They all start together, so it keeps its wo
 
 
 def dispatch(step: Step) -> None:
+    """Give each running test its next job. It has one at a time, which leaves the other workers to real cases."""
     stop_needless(step)
     for test in step.state.case_tests.recent:
         if test.is_running and test.job is None:
-            _go_on(step, test.proposal)
+            _advance(step, test.proposal)
 
 
 def stop_needless(step: Step) -> None:
@@ -45,13 +46,15 @@ def stop_needless(step: Step) -> None:
         if not test.is_running:
             continue
         proposal = step.state.proposals[test.proposal]
-        if why := f"the proposal is {proposal.state}" if proposal.terminal else why_outdated(step.state, test):
+        why = f"the proposal is {proposal.state}" if proposal.terminal else why_outdated(step.state, test)
+        if why:
             end_test(step, test.proposal, f"the test has stopped, because {why}")
 
 
 def end_test(step: Step, proposal: str, why: str = "") -> None:
     end_job(step, proposal)
     step.emit(ev.CaseTestEnded, proposal=proposal, why=why)
+    # The result has voided the agents' votes, so the tally changes, and they are asked again.
     settle(step, proposal)
     step.effects += missing_votes(step.state.proposals[proposal])
 
@@ -66,24 +69,26 @@ def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) 
     step.emit(ev.CaseJobChanged, test=proposal, change=change, **fields)
 
 
-def _go_on(step: Step, proposal: str) -> None:
+def _advance(step: Step, proposal: str) -> None:
     test = step.state.case_tests.latest(proposal)
     for case, side in _needed_runs(test):
         if (stored := _without_running(step.state, case, side)) is not None:
             step.emit(ev.CaseTested, test=proposal, key=case.key, side=side, stored=stored)
-    if step.state.case_tests.latest(proposal) is not test:
-        return _go_on(step, proposal)
+    if step.state.case_tests.latest(proposal) is not test:  # those runs may have settled a case, or call for more
+        return _advance(step, proposal)
     if not (needed := list(_needed_runs(test))):
         return end_test(step, proposal)
     if any(step.state.nodes[name].state not in SETTLED for name in graph_of(step.state).needed):
-        return None
+        return None  # the stages need a shared node that the queue is still computing
     first, side = needed[0]
     then = step.state if side == "current" else proposed_state(step.state, test)
     if then is None or not graph_of(then).stages:
         return end_test(step, proposal, "the proposal does not fit the queue's graph")
     if (node := _next_shared_node(then)) is None:
         cases = [case for case, its_side in needed if its_side == side]
-        count = 1 if first.losses >= ALONE_AFTER else min(MAX_AT_ONCE, concurrency_of(then) or MAX_AT_ONCE)
+        count = min(MAX_AT_ONCE, concurrency_of(then) or MAX_AT_ONCE)
+        if first.losses >= ALONE_AFTER:  # if it kills another worker, no other case is blamed
+            count = 1
         return _submit(step, proposal, then, WALKER, side, cases[:count])
     if side == "current" or then.dag.nodes[node].effects or then.dag.nodes[node].exclusive:
         return end_test(step, proposal, f"{node} has no result on the {side} side, and a test cannot run it")
@@ -91,14 +96,14 @@ def _go_on(step: Step, proposal: str) -> None:
 
 
 def _needed_runs(test: PastCaseTest) -> Iterator[tuple[PastCase, CaseSide]]:
-    """Rated cases come first, in case the money ends."""
+    """Rated cases come first, in case the money runs out."""
     for case in sorted(test.cases.values(), key=lambda case: case.role not in ("bad", "good")):
-        if sides := runs_needed(case.compared()):
+        if sides := runs_needed(case.to_comparison()):
             yield case, sides[0]
 
 
 def _without_running(state: RunState, case: PastCase, side: CaseSide) -> StoredRun | None:
-    """Return the next run of a case if it is hopeless, or if an earlier test has made it."""
+    """Return a case's next run if it needs no worker: the case keeps killing them, or an earlier test has that run."""
     if case.losses >= MAX_LOSSES:
         return StoredRun(CaseRun("not_checked", KILLS_WORKERS.message))
     if side == "proposed":
@@ -108,6 +113,7 @@ def _without_running(state: RunState, case: PastCase, side: CaseSide) -> StoredR
         if earlier.criteria != case.criteria or len(earlier.current) <= len(case.current):
             continue
         stored = earlier.current[len(case.current)]
+        # The sides are only comparable if they leave the recording at the same step.
         if stored.planned == case.parting and stored.run.outcome != "not_checked":
             return replace(stored, run=replace(stored.run, paid=FREE))
     return None
@@ -135,7 +141,7 @@ def _submit(step: Step, proposal: str, then: RunState, node: str, side: CaseSide
     test = step.state.case_tests.latest(proposal)
     if node == WALKER:
         task = walker_task(then, Walker(0, then.version, step.at))
-    else:
+    else:  # without the real node's attempts and steps, which the proposed one must not continue
         task = task_of(then._replace(nodes=then.nodes.set(node, NodeRecord()), steps=StepRecord()), node)
     if not capable(then, task.requires):
         return end_test(step, proposal, f"no worker has {', '.join(sorted(task.requires))}")

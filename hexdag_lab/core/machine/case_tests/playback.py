@@ -21,7 +21,7 @@ UNREADABLE = "a part of its recording was pruned, or cannot be read"
 
 
 class Playback:
-    """One run. It `finds_parting` if it is the first one of its case.
+    """One run of a case. The first one has `finds_parting` set, and decides where both sides leave the recording.
 
     Attributes:
         why_not: Why the run says nothing about its version.
@@ -149,7 +149,7 @@ class Playback:
         return None
 
     def _lookup_for(self, intent: StepIntent, steps: list[StepEntry]) -> StepEntry | None:
-        """One with new code runs on both sides, or only one of them would see today's data."""
+        """A lookup with new code runs on both sides, or only one of them would see today's data."""
         equal = (step for step in steps if step.intent.identity == intent.identity and _has_outcome(step))
         recorded = next(equal, None)
         if recorded is not None and self._finds_parting and not intent.has_code_of(recorded.intent):

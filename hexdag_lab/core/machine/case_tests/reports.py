@@ -63,7 +63,7 @@ def _lose(step: Step, proposal: str, job: CaseJob) -> None:
 
 
 def follow_pool(step: Step, m: ms.Attach | ms.WorkerSeen) -> None:
-    """Give up the jobs that have gone with their pool or their worker. Their cases get another."""
+    """End the jobs that were lost with their pool or their worker. Their cases get a new job."""
     for test in step.state.case_tests.recent:
         if test.job is None:
             continue
@@ -98,13 +98,13 @@ def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
     if amount and amount > left:
         return CallGrant("refuse", why=f"no money is left: a call may cost {dollars(amount)}, which is over {limit}")
     if amount and amount + held > left:
-        return CallGrant("wait")
+        return CallGrant("wait")  # calls under way usually cost less than they have reserved
     step.emit(ev.CaseTestCharged, test=test.proposal, reserved=FrozenDict({intent.id: amount}))
     return CallGrant("send")
 
 
 def _money_left(state: RunState, test: PastCaseTest) -> tuple[Fraction, str]:
-    """Tests take nothing from the cases. They may spend a daily budget once more, or what another budget has left."""
+    """Tests are paid on top of the budget: as much again as a daily one, or as much as is left of a fixed one."""
     own = test.limit - test.paid, f"the test's limit of {dollars(test.limit)}; test again with a higher budget="
     if state.budget is None or state.budget.cost is None:
         return own

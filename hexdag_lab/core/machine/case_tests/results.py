@@ -20,7 +20,7 @@ def test_of(state: RunState, proposal: str) -> PastCaseTest | None:
 def summary_of(state: RunState, proposal: str) -> CasesSummary | None:
     if (test := test_of(state, proposal)) is None:
         return None
-    cases = tuple(case.compared(test.why) for case in test.cases.values())
+    cases = tuple(case.to_comparison(test.why) for case in test.cases.values())
     return CasesSummary(cases, test.earlier_looks, bool(why_outdated(state, test)))
 
 
@@ -34,6 +34,7 @@ def why_outdated(state: RunState, test: PastCaseTest) -> str:
 
 
 def criteria_of(state: RunState, key: str) -> str:
+    """Return a digest of what judges a case. The note is left out, so editing it repeats no run."""
     queue = queue_of(state)
     rating = queue.ratings.get(key)
     expected = rating and (rating.value, rating.expect_json)
@@ -42,7 +43,7 @@ def criteria_of(state: RunState, key: str) -> str:
 
 
 def has_new_criteria(state: RunState, test: PastCaseTest) -> bool:
-    """Whether a rating or one of the queue's tests has come or changed since."""
+    """Whether a rating or one of the queue's tests was added or changed after this test started."""
     if any(key not in test.cases for key in queue_of(state).ratings):
         return True
     return any(case.criteria != criteria_of(state, key) for key, case in test.cases.items())

@@ -1,4 +1,4 @@
-"""The test of a proposal as agents get it: as the ground of a vote, and as a review for its proposer."""
+"""The test of a proposal as agents get it: as the basis of a vote, and as a review for its proposer."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def without_agents_votes(state: RunState, id_: str) -> RunState:
 
 
 def requests_for(state: RunState, proposal: Proposal) -> tuple[Request, ...]:
-    """Return the voters' requests for changes, and that of a test which has found fault. An outage is no fault."""
+    """Return the voters' requests for changes, and the test's if it has found a flaw. An outage is not a flaw."""
     test = ended_test(state, proposal.id)
     if test is None:
         return proposal.requests

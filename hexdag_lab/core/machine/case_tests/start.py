@@ -23,11 +23,11 @@ from .jobs import end_job, stop_needless
 from .results import criteria_of, test_of, why_outdated
 from .state import PastCase, PastCaseTest
 
-MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a dearer one
+MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a more expensive one
 
 
 def start_test(step: Step, m: ms.TryOut) -> None:
-    """Asking again adds the cases that are missing, and repeats those that were not checked, or were rated anew."""
+    """Asking again adds the cases that are missing, and repeats those that were not checked, or have a new rating."""
     state = step.state
     if state.queue is None:
         return step.reply(Refused(f"{state.run} is a run, and has no past cases", rule="queue", fix="use p.try_out()"))
@@ -46,7 +46,7 @@ def start_test(step: Step, m: ms.TryOut) -> None:
     if not chosen:
         return step.reply(True)
     if test is not None and test.job is not None and any(key in test.job.keys for key, _, _ in chosen):
-        end_job(step, m.proposal)
+        end_job(step, m.proposal)  # it would grade these cases by the old criteria
     limit = _default_limit(state, roles) if m.budget is None else m.budget
     asked = {"proposal": m.proposal, "by": m.by, "cases": m.cases, "budget": m.budget, "via": m.via, "proof": m.proof}
     step.emit(ev.CaseTestStarted, **asked, chosen=chosen, limit=limit)
@@ -61,14 +61,14 @@ def _valid_test(state: RunState, proposal: str) -> PastCaseTest | None:
 def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRole]:
     """Return the rated cases, those that a test has already, and others until `count` are unrated.
 
-    Whoever revises a proposal has read its test. So those cases are drawn last, except for the ones that it broke."""
+    A revision may be fitted to the cases of its earlier tests, so these are drawn last. Those that were broken
+    are always included."""
     queue = queue_of(state)
     roles: dict[str, CaseRole] = {key: rating.value for key, rating in queue.ratings.items()}
     earlier = list(_cases_of_earlier_revisions(state, proposal))
     shown = {case.key for case in earlier}
-    if proposal in state.proposals:
-        shown.update(state.proposals[proposal].shown_cases)
-    known = {case.key for case in earlier if tally_case(case.compared()).status == "broken"}
+    shown.update(state.proposals[proposal].shown_cases)
+    known = {case.key for case in earlier if tally_case(case.to_comparison()).status == "broken"}
     if (test := _valid_test(state, proposal)) is not None:
         known.update(test.cases)
     unrated = sorted(known - roles.keys())
@@ -80,9 +80,8 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
     return roles
 
 
-def cases_to_run(state: RunState, count: int, test: PastCaseTest | None) -> dict[str, CaseRole]:
-    """Return those of the chosen cases for which a test has no result that still holds."""
-    proposal = "" if test is None else test.proposal
+def cases_to_run(state: RunState, proposal: str, count: int) -> dict[str, CaseRole]:
+    """Return the chosen cases that have no valid result yet."""
     test = _valid_test(state, proposal)
     roles = choose_cases(state, proposal, count)
     return {key: role for key, role in roles.items() if _has_to_run(test, key, criteria_of(state, key))}
@@ -104,14 +103,14 @@ def _cases_of_earlier_revisions(state: RunState, id_: str) -> Iterator[PastCase]
 
 
 def _was_handled(case: CaseRecord | None) -> bool:
-    """One that was added as done has no recording."""
+    """A case that was added as done has no recording."""
     return case is not None and case.state == "done" and case.leases > 0
 
 
 def _has_to_run(test: PastCaseTest | None, key: str, criteria: str) -> bool:
     if test is None or key not in test.cases or test.cases[key].criteria != criteria:
         return True
-    return not test.is_running and tally_case(test.cases[key].compared(test.why)).status == "not_checked"
+    return not test.is_running and tally_case(test.cases[key].to_comparison(test.why)).status == "not_checked"
 
 
 def _default_limit(state: RunState, keys: Iterable[str]) -> Fraction:

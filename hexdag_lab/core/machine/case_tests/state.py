@@ -33,7 +33,8 @@ class StoredRun:
     Attributes:
         page: Has the whole case, as a page of the archive does. `large_values` has what that refers to.
         pickles: The results that have to be signed before anybody reads them, by stage.
-        planned: Where it was told to leave the recording. `parting` is where it has.
+        planned: Where it was told to leave the recording.
+        parting: Where it actually left the recording.
         is_fresh: Whether it has asked a model.
     """
 
@@ -51,7 +52,7 @@ class PastCase(NamedTuple):
 
     Attributes:
         criteria: Identifies the rating and the tests by which its runs are judged.
-        parting: That of all its further runs, on both sides.
+        parting: Where all its further runs leave the recording, on both sides.
         losses: How many workers have died while it ran.
     """
 
@@ -66,14 +67,14 @@ class PastCase(NamedTuple):
     def runs(self, side: CaseSide) -> tuple[StoredRun, ...]:
         return self.current if side == "current" else self.proposed
 
-    def compared(self, why_not: str = "") -> ComparedCase:
+    def to_comparison(self, why_not: str = "") -> ComparedCase:
         current = tuple(stored.run for stored in self.current)
         proposed = tuple(stored.run for stored in self.proposed)
         return ComparedCase(self.key, self.role, current, proposed, why_not)
 
 
 class CaseJob(NamedTuple):
-    """A task of a test in the pool. `keys` has the cases that it has left, and `reserved` the calls under way."""
+    """A task of a test in the pool. `keys` has its remaining cases, and `reserved` the money for calls under way."""
 
     node: str
     fence: int
@@ -89,7 +90,7 @@ class PastCaseTest(NamedTuple):
     Attributes:
         number: Unique in its run.
         earlier_looks: How often a test against this version was started or extended before.
-        limit: The most that `paid` may come to.
+        limit: The upper limit of `paid`.
         shared: The results of the shared nodes that the proposal changes; None for one that was skipped.
         why: Why it has ended early.
     """

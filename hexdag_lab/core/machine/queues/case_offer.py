@@ -8,7 +8,6 @@ from ...base.safe_text import safe_line
 from ...base.wording import counted, dollars, first_few
 from ...evidence.case_rule import MAX_RUNS
 from ..case_tests.start import cases_to_run
-from ..case_tests.state import PastCaseTest
 from ..state import RunState
 from ..steps.unmarked_tools import MAX_NAMED
 from .table import graph_of, queue_of
@@ -52,10 +51,10 @@ class CasesOffer(NamedTuple):
         return self.text
 
 
-def offer_test(state: RunState, cases: int = DEFAULT_CASES, test: PastCaseTest | None = None) -> CasesOffer:
-    """Return what a test of `cases` drawn cases would run, without those that an earlier `test` has settled."""
+def offer_test(state: RunState, proposal: str, cases: int = DEFAULT_CASES) -> CasesOffer:
+    """Return what a test of `cases` drawn cases would run, without those that an earlier test has settled."""
     queue = queue_of(state)
-    roles = cases_to_run(state, cases, test)
+    roles = cases_to_run(state, proposal, cases)
     price = 0.0
     for key, role in roles.items():
         if (case := queue.case(key)) is not None:

@@ -122,12 +122,12 @@ def is_pool_full(state: RunState, now: float) -> bool:
 
 
 def _places_of(state: RunState, walker: Walker, now: float) -> int:
-    """Return its even share. Or else the first walker would take all of a few long cases."""
+    """Return its even share. Otherwise the first walker would take all of a few long cases."""
     queue = queue_of(state)
     peers = walkers_of(state, walker.version)
     is_late = any(not peer.at_once and now >= peer.submitted_at + JOIN_SECONDS for peer in peers)
     sharing = sum(bool(peer.at_once) and not peer.is_closing for peer in peers)
-    if not (is_late or is_pool_full(state, now)):
+    if not (is_late or is_pool_full(state, now)):  # leave cases for the walkers that are still to come
         sharing = max_walkers(state) - sum(peer.is_closing for peer in peers)
     sharing = max(1, sharing)
     limit = concurrency_of(state) or walker.at_once * sharing
@@ -150,9 +150,10 @@ def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
     if not walker.at_once or not queue.count("waiting"):
         return []
     if (decided := walker.cases & queue.resumed) and walker.running and _may_be_stuck(state, now):
-        return [queue.cases[min(decided)]]
+        return [queue.cases[min(decided)]]  # beyond the limit, to break the deadlock
     if room(state) == 0:
         return []
+    # A case that may kill workers runs alone, so that no other case is blamed.
     if len(walker.running) == 1 and _is_suspect(queue.cases[min(walker.running)]):
         return []
     free = _places_of(state, walker, now) - len(walker.running - unpaid_cases(state))

@@ -59,7 +59,7 @@ def _has_moved_from(current: ScopePass, intent: StepIntent, node: str) -> bool:
             has_moved = entry.key == intent.key and _has_changed_depth(current, entry)
         elif entry.key == intent.key:
             has_moved = _is_dropped(state, entry) or _is_added_since(current, entry)
-        else:  # a model words it anew in its new node
+        else:  # a model rewords it in its new node
             has_moved = _may_be_reworded(current, entry)
         if has_moved:
             return True

@@ -45,7 +45,7 @@ class OtherScopes(NamedTuple):
 def ask_about_other_scopes(announced: AnnouncedStep) -> StepGrant | None:
     """Return the grant for a new action that waits for that question, or has run elsewhere; else None."""
     step, node = announced.step, announced.node
-    others = _unanswered(announced)
+    others = _unanswered_scopes(announced)
     if others.causes:
         question = answer_to(announced, _ask_about(announced, others))
         if isinstance(question, StepGrant):
@@ -72,7 +72,7 @@ def answer_to(announced: AnnouncedStep, ask: Ask) -> Question | StepGrant:
     return question
 
 
-def _unanswered(announced: AnnouncedStep) -> OtherScopes:
+def _unanswered_scopes(announced: AnnouncedStep) -> OtherScopes:
     state, node, intent = announced.step.state, announced.node, announced.intent
     own = state.steps.of_node(node)
     matched = frozenset[str]() if own.match is None else own.match.causes
