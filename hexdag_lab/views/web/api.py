@@ -230,7 +230,7 @@ class _StartTest(_JsonHandler):
         """Test a queue's proposal on past cases; its card gets the result. `"estimate": true` starts nothing.
 
         takes   `proposal`, `cases`, `seen`, `estimate`
-        gives   `rated`, `drawn`, `price`, `unmarked`"""
+        gives   `rated`, `drawn`, `price`, `unmarked`, `note`"""
         try:
             asked = {"cases": DEFAULT_CASES, "seen": "", "estimate": False, **json.loads(self.body)}
             types = {name: type(value) for name, value in asked.items()}

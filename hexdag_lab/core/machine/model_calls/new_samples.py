@@ -41,7 +41,7 @@ def _retry_notices(state: RunState, event: ev.NodeRetrying | ev.NodeFailed) -> I
         return
     text = f"the retries of node {name!r} replayed what its model had said before an answered question"
     if isinstance(event, ev.NodeRetrying) and event.asks_again:
-        text += ", and failed again. The model now answers anew, so the question needs a new answer too"
+        text += ", and failed again. The model is now asked again, so the question needs a new answer too"
     elif (isinstance(event, ev.NodeRetrying) and not event.rescue) or not replays_before_answer(state, name):
         return
     fix = "Check the model's answer above the question, so that a retry draws a new one before anybody is asked"

@@ -1,7 +1,7 @@
 """Retries that cannot help, because a person has answered after the model's answer that fails.
 
 A retry replays what has led to an answer, or a yes would go to a draft that nobody has seen. So once such retries are
-used up, the node gets as many again that do what `run.retry()` does: the model answers anew, and then the person.
+used up, the node gets as many again that do what `run.retry()` does: the model is asked again, and then the person.
 """
 
 from __future__ import annotations
