@@ -311,7 +311,8 @@ def _is_paired(case: ComparedCase) -> bool:
 
 
 def _result_change(case: ComparedCase) -> ChangeKind | None:
-    old, new = case.current[0], case.proposed[0]
+    old = case.current[0]
+    new = case.proposed[0]
     if old.results == new.results:
         return None
     if old.result_facts and old.result_facts == new.result_facts:
