@@ -3,6 +3,7 @@ and the parent would wait for its start for ever."""
 
 import threading
 from contextlib import suppress
+from queue import SimpleQueue
 
 from hexdag_lab.worker.process.timeout import RunningCall, Stopped
 
@@ -18,3 +19,21 @@ def test_a_call_is_not_interrupted_while_it_starts_a_thread():
     with suppress(Stopped):
         running.run(lambda _: SlowToStart().start())
     assert was_interrupted == [False]
+
+
+def test_a_timeout_stops_a_call_only_once_its_thread_has_started(monkeypatch):
+    running, caller = RunningCall(), threading.current_thread()
+    had_started = SimpleQueue()
+
+    class SlowToStart(threading.Thread):
+        def _bootstrap(self):
+            running.stop(caller)
+            super()._bootstrap()
+
+    def call(_):
+        child.start()
+        return had_started.get(timeout=60)
+
+    child = SlowToStart()
+    monkeypatch.setattr(f"{RunningCall.__module__}._raise_in", lambda _: had_started.put(child.ident is not None))
+    assert running.run(call)

@@ -125,7 +125,7 @@ class RunningCall:
     def stop(self, thread: threading.Thread) -> None:
         """Stop the call, which runs in `thread`, wherever it is."""
         with self._lock:
-            if self._cancel is None:
+            if self._cancel is None and not _is_starting_thread(frames_of(thread)):
                 self._is_stopped = True
                 _raise_in(thread)
                 return
@@ -161,8 +161,7 @@ class RunningCall:
                 return False
             if is_importing(frames) or is_cleaning_up(frames) or _is_in(_SHARED_MODULES, frames):
                 return False
-            # In Python 3.11, a new thread has its parent's id until it runs. It would get `Stopped`, and never start.
-            if any(frame.f_code.co_qualname == "Thread.start" for frame in frames):
+            if _is_starting_thread(frames):
                 return False
             if frames_of(thread)[:1] != stack[:1]:  # it has moved on while we were looking
                 return False
@@ -173,6 +172,11 @@ class RunningCall:
 def _raise_in(thread: threading.Thread) -> None:
     if thread.ident is not None:
         ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
+
+
+def _is_starting_thread(frames: list[FrameType]) -> bool:
+    """In Python 3.11, a new thread has its parent's id until it runs. It would get `Stopped`, and never start."""
+    return any(frame.f_code.co_qualname == "Thread.start" for frame in frames)
 
 
 def _is_in(modules: tuple[str, ...], frames: list[FrameType]) -> bool:
