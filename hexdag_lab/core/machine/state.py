@@ -330,7 +330,7 @@ class RunState(NamedTuple):
         """The latest version with this content."""
         return next((v for v in reversed(self.versions) if v.digest == digest), None)
 
-    def next_due(self) -> float | None:
+    def next_due(self, now: float = 0.0) -> float | None:
         """When the next `Tick` matters, in unix seconds: a retry or a deadline."""
         if self.resting:
             return None
@@ -351,17 +351,22 @@ class RunState(NamedTuple):
             times.append(self.since + self.budget.seconds - self.ran)
         for proposal in map(self.proposals.__getitem__, self.timed):
             if proposal.state is ProposalState.OPEN and proposal.electorate is not None:
-                times += self._deadline(proposal, proposal.electorate)
+                times += self._deadline(proposal, proposal.electorate, now)
         return min(times, default=None)
 
-    def _deadline(self, proposal: Proposal, electorate: Electorate) -> list[float]:
+    def _deadline(self, proposal: Proposal, electorate: Electorate, now: float) -> list[float]:
         """The next deadline of an open proposal; a deadline that has passed counts until it is handled."""
         policy = self.policy_for(proposal)
         first = deadline_of(policy, electorate)
-        if first is not None and first <= self.at:
-            opinion = opinion_of(policy, proposal.cast(), electorate, self.at)
+        cast = proposal.cast()
+        at = self.at
+        # A tick that casts no default ballot and decides nothing has no event, so `self.at` stays behind.
+        if all(seat.otherwise is None or seat.id in cast for seat in electorate.seats):
+            at = max(at, now)
+        if first is not None and first <= at:
+            opinion = opinion_of(policy, cast, electorate, at)
             if opinion.verdict is Verdict.PENDING:
-                first = deadline_of(policy, electorate, self.at)
+                first = deadline_of(policy, electorate, at)
         return [] if first is None else [first]
 
     def spent(self) -> Fraction:

@@ -134,7 +134,13 @@ class Timers:
         """The ticks that are due now."""
         late = [run for run, state in led.items() if self._wait(run, state) <= 0]
         self._ticked |= dict.fromkeys(late, time.monotonic())
-        return [Item(run, ms.Tick(max(time.time(), self.least(run, led[run])))) for run in late]
+        ticks = []
+        for run in late:
+            state = led[run]
+            now = max(time.time(), self.least(run, state))
+            self._known[run] = state, state.next_due(now)  # in case this tick changes nothing
+            ticks.append(Item(run, ms.Tick(now)))
+        return ticks
 
     def least(self, run: str, state: RunState) -> float:
         """The time of a run whose last event is in the future by the clock; 0.0 for others."""

@@ -18,6 +18,7 @@ from hexdag_lab.core.machine.proposals.tool_votes import approvers, rejection_te
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.presets import autopilot, solo
+from hexdag_lab.runtime.leader.inbox import Timers
 from tests.core.machine.diary import spec
 from tests.core.machine.tool_diary import REFUND, REVIEWER, ToolDiary
 
@@ -36,6 +37,15 @@ def test_the_policy_of_the_run_never_decides_a_call(policy: hx.Policy) -> None:
     assert lab.decides("dana:approve", id_) == "APPLIED"
     assert approvers(lab.state.proposals[id_]) == ("dana",)
     assert lab.state.version == 1
+
+
+@pytest.mark.parametrize(("policy", "stays_due"), [(LENIENT, False), (hx.Majority() & hx.Deadline(60), True)])
+def test_a_deadline_that_decides_nothing_gets_only_one_tick(policy: hx.Policy, stays_due: bool) -> None:
+    lab = ToolDiary(policy, *AGENTS)  # its clock is far in the past
+    lab.calls()
+    timers, led = Timers(), {"r": lab.state}
+    assert len(timers.ticks(led)) == 1
+    assert (timers.until_due(led) is not None) is stays_due
 
 
 def test_any_person_decides_except_under_solo() -> None:
