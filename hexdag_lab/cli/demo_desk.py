@@ -31,7 +31,6 @@ from ..demo.shop import Shop
 from ..lab import Lab, ProposalHandle
 from ..lab.queue import Queue
 from ..lab.queues.waits import KnownCases
-from ..lab.run import Run
 from ..testing.endpoint import ScriptedEndpoint
 from ..views.model.wording import clean
 from ..views.render import terminal
@@ -40,7 +39,7 @@ from ..views.render.terminal_calls import calls_card
 from ..views.session.dashboard_process import DashboardProcess
 from .demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
-from .demo_vote import UserVote, print_ballots
+from .demo_vote import UserVote, approve_for, print_ballots
 from .parser import screen
 
 BUDGET = 1  #: dollars
@@ -65,7 +64,7 @@ def run_demo(options: argparse.Namespace) -> None:
         shop = _open_shop(stack)
         lab = stack.enter_context(_open_lab(options))
         run = _open_queue(lab, server, shop, options.run_id)
-        stack.callback(_cancel_if_unfinished, run)
+        stack.callback(_end_queue, run)
         serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
         dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
 
@@ -82,7 +81,7 @@ def run_demo(options: argparse.Namespace) -> None:
         demo.decide(call, user)
         demo.show_books()
         lab.queue(run.id, tests=[desk.no_late_refund])  # with tests, agents could not have applied the plan alone
-        demo.decide_fix(demo.ask_for_fix(), user)
+        demo.decide_fix(demo.ask_for_fix(), user.person)
         demo.show_next_case()
 
         with pager.step():
@@ -122,8 +121,11 @@ def _open_queue(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | No
     return lab.queue(name, Dag.of(desk.solve), inputs=inputs, policy=desk.POLICY, budget=BUDGET)
 
 
-def _cancel_if_unfinished(run: Run) -> None:
+def _end_queue(run: Queue) -> None:
     """A queue does not end by itself, and after Ctrl-C its refund would stay in the inbox."""
+    if desk_script.LATER_TICKETS.keys() <= run.cases.keys():
+        with suppress(HexdagError):
+            run.finish()
     if not run.resting:
         with suppress(HexdagError, TimeoutError):
             run.cancel(reason="the demo has ended").wait(CANCEL_SECONDS)
@@ -282,26 +284,26 @@ class DeskDemo:
             raise HexdagError(f"the planner has proposed nothing: {fix}")
         return fix
 
-    def decide_fix(self, fix: ProposalHandle, user: UserVote) -> None:
-        """Test the fix on the past cases, and get the user's vote after those of the agents."""
+    def decide_fix(self, fix: ProposalHandle, person: str) -> None:
+        """Test the fix on the past cases, and approve it in the user's place. Scripts expect only one question."""
         writes_before = len(self.shop.entries())
         test = fix.test().wait()
         new_writes = counted(len(self.shop.entries()) - writes_before, "write")
         state = self.pager.follow(self.run, lambda state: fix.terminal or not missing_votes(state.proposals[fix.id]))
         record = state.proposals[fix.id]
         new_prompt = sentences_of(record.changeset.new_specs["solve"])["PROMPT"]
-        with self.pager.step("7. The fix is tested on past tickets, and needs your yes") as console:
+        with self.pager.step("7. The fix is tested on past tickets, and then voted on") as console:
             say(console, Text(f"- {desk.PROMPT}", "red"))
             say(console, Text(f"+ {new_prompt}", "green"))
             for line in str(test).splitlines():
                 say(console, line)
             say(console, f"The test was a dry run: the shop has seen {new_writes}.")
             print_ballots(console, desk.TRUST, record.cast())
-            user.print_address()
-        user.decide(fix, str(record.seen), "Use this prompt for new tickets?")
+            if not fix.terminal:
+                approve_for(person, fix, console)
 
     def show_next_case(self) -> None:
-        """Show what the user's decision means for a ticket like the bad one."""
+        """Show what the fix means for a ticket like the bad one."""
         (ticket,) = self.run.add(desk_script.LATER_TICKETS)
         self._follow_cases()
         case = self.run.cases[ticket]

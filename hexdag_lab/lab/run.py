@@ -42,6 +42,7 @@ from ..core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
 from ..core.machine.evolve import replayed
 from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
+from ..core.machine.execution.run_control import is_idle_queue
 from ..core.machine.explain.diffs import version_code
 from ..core.machine.explain.dry_runs import status_text
 from ..core.machine.explain.pass_cost import versions_cost
@@ -1205,9 +1206,9 @@ class Run:
             by: Defaults to the lab's owner.
 
         Raises:
-            Refused: While the run is active.
+            Refused: While the run is active. The owner can finish a queue that has nothing left to do.
         """
-        if not self.state.resting:
+        if not (self.state.resting or is_idle_queue(self.state)):
             refuse_in_queue(self.state, "finish")
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 

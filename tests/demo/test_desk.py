@@ -21,7 +21,6 @@ from tests.demo.test_demo import ME, read_on, reader, words
 
 __all__ = ["shell"]  # the fixture
 INLINE = ("demo", "--pool", "inline")
-FIX_QUESTION = "Use this prompt for new tickets? [y/n]"
 QUESTION = "Pay this refund? [y/n]"
 REFUND = ("B-04", "refund")
 REQUESTS = 26  #: before the test of the fix, which asks again on purpose
@@ -68,17 +67,16 @@ def has_died(pid):
 @pytest.mark.parametrize("choice", ["approve", "reject"])
 def test_a_worker_dies_and_only_what_was_approved_is_done_and_only_once(shell, outside, monkeypatch, choice):
     def vote(person, proposal, console):
-        if proposal.kind == "tool_call":
-            (pickup,) = (entry for entry in outside.shop.entries() if entry.action == "pickup")
-            until(lambda: has_died(pickup.pid))
-            assert REFUND not in writes_of(outside.shop)
+        (pickup,) = (entry for entry in outside.shop.entries() if entry.action == "pickup")
+        until(lambda: has_died(pickup.pid))
+        assert REFUND not in writes_of(outside.shop)
         proposal.vote(person, choice, "I have read it")
         proposal.wait()
 
     monkeypatch.setattr("hexdag_lab.cli.demo_vote.approve_for", vote)
     text = words(shell("demo"))
     expected = [write for write in WRITES if write != REFUND or choice == "approve"]
-    assert writes_of(outside.shop) == expected + ([("D-08", "refund")] if choice == "reject" else [])
+    assert writes_of(outside.shop) == expected
     pids = {entry.action: entry.pid for entry in outside.shop.entries() if entry.order == "B-04"}
     assert pids["pickup"] != pids["mail"]
     requests = [json.dumps(request.body) for request in outside.server.asked[:REQUESTS]]
@@ -94,13 +92,13 @@ def test_a_worker_dies_and_only_what_was_approved_is_done_and_only_once(shell, o
         assert said in text
     with reader(shell) as lab:
         run = lab.open_run("run-1")
-        first, revision, _, fix, _ = run.proposals.values()
+        first, revision, _, fix = run.proposals.values()
         assert (first.state, revision.state) == (hx.ProposalState.REJECTED, hx.ProposalState.APPLIED)
         assert sorted(ballot.choice for ballot in revision.tally.ballots) == ["approve", "reject"]
         assert list(run.result("solve")) == ["T1", "T2", "T4", "T5", "T6", "T7"]
         assert (fix.last_test.fixed, fix.last_test.broken) == (["T5", "T6"], [])
-        assert run.cases["T7"].version == (3 if choice == "approve" else 2)
-        assert run.resting
+        assert run.cases["T7"].version == 3
+        assert run.status == "SUCCEEDED"
 
 
 @pytest.mark.slow
@@ -124,6 +122,8 @@ def test_with_threads_nothing_is_killed_and_a_second_demo_acts_again(shell, recw
     (command,) = re.findall(r"To read a case: \S+ (.*)", text)
     assert "espresso machine" in shell(*command.split())
     assert "show" in shell(*INLINE, "--run-id", "show", code=2)
+    assert "SUCCEEDED" in shell("attach", "show", "--pool", "inline")
+    assert "T4" in shell("items", "show", "solve")
 
 
 @pytest.mark.slow
@@ -162,11 +162,10 @@ def test_ctrl_c_leaves_nothing_to_decide_and_the_next_demo_is_rejected_on_a_smal
     second = shell.on_terminal(*INLINE, "--no-serve", lines=25)
     read_on(second, QUESTION)
     second.type("no too dear\n")
-    text = words("".join(read_on(second, FIX_QUESTION)))
+    text = words("".join(read_on(second, "More demos")))
     assert "said no: too dear" in text
     assert "9 writes, 0 repeated" in text
-    second.type("no\n")
-    assert "refund $38" in words("".join(read_on(second, "More demos")))
+    assert "We only refund within 30 days" in text
     assert second.end() == 0
 
 
@@ -177,8 +176,6 @@ def test_with_serve_and_no_terminal_it_waits_for_a_vote_from_elsewhere(shell):
     assert any("You can vote in the dashboard: http://127.0.0.1:" in line for line in demo.stdout)
     shell("vote", "run-1/t1", "reject")
     assert any("9 writes, 0 repeated" in line for line in demo.stdout)
-    assert any("You can vote in the dashboard" in line for line in demo.stdout)
-    shell("vote", re.search(r"vote (run-1/planner-\d+)", shell("inbox"))[1], "approve")
     assert any("The dashboard stays open" in line for line in demo.stdout)
     demo.terminate()
     assert demo.wait(100) == 0

@@ -8,6 +8,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.cli.main import main
 from hexdag_lab.runtime.agents.notices import notices
 from hexdag_lab.views.web.api import state_of
 from hexdag_lab.worker.cases.keys import keyed_cases
@@ -177,6 +178,38 @@ def test_what_has_no_meaning_is_refused_by_name(desk, member):
     options = {"may_change": "solve"} if member == "improve" else {}
     with pytest.raises(hx.Refused, match=f"{member} is not available"):
         getattr(desk, member)(*arguments, **options)
+
+
+def test_only_its_owner_finishes_a_queue_and_only_when_nothing_is_left(lab, busy):
+    lab.add_agent(hx.Agent("boss", role="orchestrator"))
+    for key in ("big", "odd"):
+        with pytest.raises(hx.Refused, match="still has work"):
+            busy.finish()
+        busy.cancel(items=[key])
+    with pytest.raises(hx.Refused):
+        busy.finish("boss")
+    busy.finish()
+    assert (busy.status, busy.cases["17"].state) == ("SUCCEEDED", "done")
+    with pytest.raises(hx.Refused):
+        busy.add({"late": 1})
+    assert (busy.wait(PATIENCE)["reply"], busy.status) == ({"17": "hi a"}, "SUCCEEDED")
+
+
+def test_the_command_items_takes_a_stage(restartable, tmp_path, capsys):
+    def printed(*flags, code=0):
+        assert main(["items", "desk", "reply", *flags, "--store", f"sqlite:///{tmp_path}/lab.db"]) == code
+        return capsys.readouterr().out
+
+    desk = restartable.lab.queue("desk", graph())
+    desk.add({"T1": {"size": 9, "password": "correct-horse-9"}, "T2": {"size": 10}})
+    desk.wait(PATIENCE)
+    table = printed("--sort", "value.size", "--descending", "--columns", "value.size")
+    assert table.split()[:6] == ["#", "size", "T2", "10", "T1", "9"]
+    assert "result: hi a" in printed("--show", "T1")
+    assert "T1" not in printed("--state", "failed")
+    assert "masked in value.password" in printed("--export", str(tmp_path / "cases.csv"))
+    assert list(pd.read_csv(tmp_path / "cases.csv")["key"]) == ["T1", "T2"]
+    printed("--sort", "colour", code=2)
 
 
 def test_http_and_notices_have_the_queue_and_its_request(lab, busy):

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import argparse
 import shlex
+import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ...core.base.safe_text import quoted, safe_line
+from ...core.base.secrets import HIDDEN
 from ...core.base.wording import counted, first_few
 from ...runtime.publish.case_passes import was_stage
+from ...runtime.publish.item_cells import sorted_by
 from ...runtime.publish.item_list import FIRST
+from ...runtime.publish.run_view import RunView
 from ...runtime.publish.shown_items import ShownItems
 from ..csv_export import add_excel_flag, check_excel_flag, export_csv
 from ..parser import Commands, screen, version, watched
@@ -49,7 +53,8 @@ def _items(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
         if was_stage(run.state, options.node):
-            raise ValueError(f"{options.node} is a stage of a queue; `hexdag-lab cases {run.id}` lists its cases")
+            _stage_items(run.view, options)
+            return
         listed = run.items(options.node)  # refuses any other node
         items = ShownItems(run.view, options.node)
         if not items and options.export is None:
@@ -67,11 +72,44 @@ def _items(options: argparse.Namespace) -> None:
         if (opened := table.opened()) is not None:
             _print_item(opened, options)
         elif options.export is not None:
-            _export(table, Path(options.export), for_excel=options.excel)
+            _export(list(table.csv_rows(table.matching())), options)
         else:
             _print_list(table, options)
         for note in items.notes:
             print(safe_line(note))
+
+
+def _stage_items(view: RunView, options: argparse.Namespace) -> None:
+    """The items of a queue's stage are its cases."""
+    from ...views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
+    from ...views.render.terminal_items import row_lines
+
+    if options.changed_since is not None:
+        raise ValueError(f"each case of the queue {view.id} has only one version; leave out --changed-since")
+    if options.show is not None:
+        item = opened_case(view.cases.find(options.show))
+        results = {stage["name"]: stage["result"] for stage in item["case"]["stages"]}
+        _print_item({**item, "result": results.get(options.node, [])}, options)
+        return
+    cases = view.cases.page(only=options.state or "", search=options.search, size=len(view.cases)).cases[::-1]
+    query: ItemQuery = {"node": options.node, "columns": dict.fromkeys(options.columns, True)}
+    if cases and (options.sort or options.columns):
+        ids = dict.fromkeys(id_ for case in cases for id_ in case_row(case)["cells"])
+        _check_columns(options, ["key", *ids])
+    if options.sort:
+        query["sort"] = options.sort
+        cells = [sort_value(case, options.sort) for case in cases]
+        cases = [cases[place] for place in sorted_by(cells, range(len(cases)), descending=options.descending)]
+    if options.export is not None:
+        _export(case_csv_rows(view.cases, [case.key for case in cases], sys.maxsize), options)
+        return
+    rows = list(map(case_row, cases if options.all else cases[:MAX_LINES]))
+    columns = [column for column in case_columns(rows, query, view.cases.test_labels) if column["id"] != "age"]
+    for column in columns:
+        if options.columns or column["part"] == "review":  # the result needs the room
+            column["is_shown"] = column["id"] in options.columns
+    print(*row_lines(rows, columns, query, screen().width), sep="\n")
+    print(f"{len(rows):,} of {counted(len(cases), 'case')}; --all lists all, and --show KEY shows one in full")
 
 
 def _query(items: ShownItems, options: argparse.Namespace) -> ItemQuery:
@@ -152,13 +190,16 @@ def print_field(name: str, text: str) -> None:
     print(line)
 
 
-def _export(table: ItemTable, path: Path, *, for_excel: bool) -> None:
+def _export(rows: list[list[Any]], options: argparse.Namespace) -> None:
     from ...views.session.item_pages import export_remark
 
+    path = Path(options.export)
     if path.suffix != ".csv":
         raise ValueError(f"--export writes .csv, not {path.name}; for example, use --export items.csv")
     if path.exists():
         raise ValueError(f"{path} exists already; delete it, or choose another name")
-    matching = table.matching()
-    escaped = export_csv(path, table.csv_rows(matching), for_excel=for_excel)
-    print(export_remark(len(matching), escaped))
+    escaped = export_csv(path, rows, for_excel=options.excel)
+    print(export_remark(len(rows) - 1, escaped))
+    if masked := [head for head, *cells in zip(*rows, strict=True) if any(HIDDEN in str(cell) for cell in cells)]:
+        where = safe_line(first_few(masked, MAX_NAMED))
+        print(f"Possible secrets are masked in {where}. In Python, run.result({options.node!r}) hides nothing.")

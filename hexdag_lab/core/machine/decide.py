@@ -113,6 +113,8 @@ def _route(step: Step, message: ms.Message) -> None:
 def _wake_if_needed(step: Step) -> None:
     """A run that rested may have something to do again. Its pool knows no version any more, and needs all or none."""
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
+    if step.state.finished and step.state.queue is not None:  # its stages never settle
+        return
     if step.state.left or step.state.is_trying or step.state.open or step.state.discussion.open:
         step.emit(ev.RunWoken)
         step.effects[:0] = published(step.state)
@@ -263,7 +265,9 @@ def _expect_spending(step: Step, m: ms.ExpectSpending) -> None:
 def _finish(step: Step, m: ms.Finish) -> None:
     state = step.state
     refused: Refused | None = proposals.may_steer(state, m.by)
-    if refused is None and not state.resting:
+    if refused is None and m.by == state.owner and run_control.is_idle_queue(state):
+        run_control.end_run(step, m.by, RunStatus.SUCCEEDED, "the queue was finished")
+    elif refused is None and not state.resting:
         text = f"run {state.run} is {state.status}: only a resting run can be finished"
         refused = Refused(text, rule="running", fix="run.wait() or run.cancel() first")
     if refused is None and not state.finished:

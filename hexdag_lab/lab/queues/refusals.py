@@ -20,7 +20,7 @@ INSTEAD = {
     "improve": "study an ordinary run of some cases, and call lab.queue again with the better code",
     "try_out": _DRY_RUN,
     "compare": "its versions have handled different cases. diff(old, new) shows their code",
-    "finish": "cancel() ends it first",
+    "finish": "it still has work, failed cases or polls to come. cancel() ends it first",
     "items": "read cases, or cases.to_pandas()",
     "rerun": "retry(items=[…]) runs failed cases again. To handle a done case once more, add it under a new key",
     "set_result": "end a case with cancel(items=[…]), or record one with add(…, done=True)",

@@ -250,7 +250,7 @@ class Comparison(NamedTuple):
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         for node, changes in self.item_changes.items():
             is_told = node in self.action_changes and self.action_changes[node].rows  # its actions say more
-            most = 0 if is_told else MAX_LISTED
+            most = 0 if is_told and any(self.dry_runs) else MAX_LISTED
             lines += [f"  {line}" for line in changes.lines(node, with_texts=with_texts, most=most)]
         graph = str(self.graph)
         lines += [f"  {line}" for line in graph.splitlines()]

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from rich.cells import cell_len, set_cell_size
 
-from ..model.item_data import ItemColumn, ItemTablePage, ItemTableRow
+from ..model.item_data import ItemColumn, ItemQuery, ItemTablePage, ItemTableRow
 
 MIN_WIDTH = 11  #: of a column with long texts; if that does not fit, fields are left out
 CHANGED_SHARE = 3  #: a column with two values and an arrow is as wide as this many others
@@ -14,19 +14,22 @@ GAP = "  "
 
 
 def item_lines(page: ItemTablePage, width: int) -> Iterator[str]:
+    return row_lines(page["rows"], page["columns"], page["query"], width)
+
+
+def row_lines(rows: list[ItemTableRow], all_columns: list[ItemColumn], query: ItemQuery, width: int) -> Iterator[str]:
     """Yield the heads and the rows, and then name the columns that did not fit."""
-    rows = page["rows"]
-    if page["query"].get("only") != "changed":  # there is little room for both values
+    if query.get("only") != "changed":  # there is little room for both values
         rows = [{**row, "before": {}} for row in rows]
     changed = {id_ for row in rows for id_ in row["before"]}
-    columns = [column for column in page["columns"] if column["is_shown"]]
+    columns = [column for column in all_columns if column["is_shown"]]
     texts = {"key": ["#", *(row["key"] for row in rows)]}
     if any(row["state"] != "done" for row in rows):
         texts["state"] = ["state", *(row["state"] for row in rows)]
     texts |= {column["id"]: [column["head"], *(_cell(row, column["id"]) for row in rows)] for column in columns}
     widths = {id_: max(map(cell_len, cells)) for id_, cells in texts.items()}
     shares = {id_: CHANGED_SHARE if id_ in changed else 1 for id_ in widths}
-    kept = {page["query"].get("sort", ""), *page["query"].get("columns", ()), *changed}
+    kept = {query.get("sort", ""), *query.get("columns", ()), *changed}
     for id_ in _least_needed(columns, kept):
         if sum(min(own, shares[name] * MIN_WIDTH) + len(GAP) for name, own in widths.items()) > width:
             del widths[id_]
@@ -38,7 +41,7 @@ def item_lines(page: ItemTablePage, width: int) -> Iterator[str]:
         yield GAP.join(cells).rstrip()
         if error:
             yield _fitted(f"{' ' * widths['key']}{GAP}{error}", width).rstrip()
-    if others := [column["id"] for column in page["columns"] if column["id"] not in widths]:
+    if others := [column["id"] for column in all_columns if column["id"] not in widths]:
         yield _fitted(f"--columns can also show {', '.join(others)}", width).rstrip()
 
 

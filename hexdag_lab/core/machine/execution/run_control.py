@@ -17,6 +17,7 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import counts_dollars
+from ..queues.table import is_stage
 from ..state import RunState
 from ..step import Step
 from .attempt_failures import lost
@@ -47,6 +48,15 @@ def steer(step: Step, proposal: Proposal, steers: Move | End) -> None:
         end_run(step, proposal.by, RunStatus.CANCELLED, "the run was cancelled")
     else:
         _move(step, steers, proposal.id)
+
+
+def is_idle_queue(state: RunState) -> bool:
+    """Whether an ordinary run would have succeeded in its place: nothing is open or has failed, and no poll is due."""
+    queue = state.queue
+    if queue is None or state.resting or queue.terms.every is not None:
+        return False
+    others = (rec for name, rec in state.nodes.items() if not is_stage(state, name))
+    return queue.ended == queue.total and not state.open and all(rec.state is NodeState.SUCCEEDED for rec in others)
 
 
 def end_run(step: Step, by: str, status: RunStatus, why: str) -> None:
