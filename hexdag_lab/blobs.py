@@ -12,6 +12,7 @@ import os
 import re
 import secrets
 import sys
+import threading
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
@@ -28,11 +29,35 @@ _RENEWED = ".renewed"  # an empty file beside a remote blob, whose own time coul
 #: They have no folders, and `makedirs` would create a bucket whose name is misspelt.
 _BUCKETS = frozenset({"abfs", "abfss", "az", "gcs", "gs", "oci", "oss", "s3", "s3a"})
 _STORES, _LABS = "used-by", "labs"  # folders with one file for each user of the blobs
+CLOSE_SECONDS = 1.0  #: that a closing lab waits for writes under way
 
 
 def blobs_of(url: str | os.PathLike[str] | Blobs) -> Blobs:
     """A blob store for a URL or path; an existing blob store is returned as it is."""
     return FileBlobs(url) if isinstance(url, str | os.PathLike) else url
+
+
+class WriteGate:
+    """Keeps the threads that outlive their lab from writing to its folder, which the user may be removing."""
+
+    def __init__(self) -> None:
+        self._writers = set[int]()  # without a lock, which an interrupted node could leave locked
+        self._is_closed = False
+
+    def put(self, blobs: Blobs, data: bytes) -> str:
+        """As `Blobs.put`. After `close` it drops the data, since no reference to it can be journaled any more."""
+        try:
+            self._writers.add(threading.get_ident())
+            return hashlib.sha256(data).hexdigest() if self._is_closed else blobs.put(data)
+        finally:
+            self._writers.discard(threading.get_ident())
+
+    def close(self) -> None:
+        """Let no further write begin, and give those under way a moment."""
+        self._is_closed = True
+        give_up = time.monotonic() + CLOSE_SECONDS
+        while self._writers and time.monotonic() < give_up:
+            time.sleep(0.005)
 
 
 class FileBlobs:

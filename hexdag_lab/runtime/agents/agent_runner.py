@@ -19,6 +19,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
+from ...blobs import WriteGate
 from ...core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
 from ...core.base.field_types import builtin, checked, checked_as, encodable
 from ...core.base.limits import MOST_REASON, long_reason
@@ -154,6 +155,7 @@ class AgentRunner:
         self._places = asyncio.Semaphore(AT_ONCE)
         self._queues: dict[tuple[str, str], deque[Any]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
+        self._writes = WriteGate()
 
     def register(self, agent: str, functions: Functions) -> None:
         """These are the functions of an agent in this process."""
@@ -205,6 +207,7 @@ class AgentRunner:
         """Call no more agents."""
         for task in self._tasks:
             task.cancel()
+        self._writes.close()
 
     # -- votes
 
@@ -252,7 +255,7 @@ class AgentRunner:
             return self._door.command(run, ms.ReserveCall(time.time(), intent))
 
         def store(texts: bytes) -> Kept:
-            return Kept("json", len(texts), self._shipping.blobs.put(texts), where="blob")
+            return Kept("json", len(texts), self._writes.put(self._shipping.blobs, texts), where="blob")
 
         link = AgentLink(agent, reserve, store)
         return Context(agent, view, proposal, self.catalog, called, link=link, shipping=self._shipping)

@@ -22,6 +22,7 @@ from typing import Any
 
 import psutil
 
+from ...blobs import WriteGate
 from ...core.base.errors import NotFinished, Refused, StoreUnavailable
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
@@ -75,6 +76,7 @@ class InlinePool:
             raise ValueError(f"{text}; limit them with @hx.node(exclusive={counted[0]!r})")
         self.slots, self.capabilities = slots, frozenset(found)
         self.blobs: Blobs | None = None
+        self._writes = WriteGate()
         self._published: dict[tuple[str, int], Dag | Changeset] = {}
         self._versions = Versions(lambda run, version: self._published[run, version])
         self._held: dict[AttemptId, _InlineAttempt] = {}  # unfinished attempts, and results that are still needed
@@ -99,6 +101,7 @@ class InlinePool:
         self._answers.end()
         for threads in (self._nodes, self._keeping):
             threads.end()
+        self._writes.close()
 
     async def publish(self, run: str, version: int, change: Dag | Changeset) -> None:
         self._published[run, version] = change
@@ -304,7 +307,7 @@ class InlinePool:
 
     def _world(self, seat: SlotClaim, withdrawal: Withdrawal) -> Services:
         blobs = self.blobs
-        fetch, keep = (blobs.get, blobs.put) if blobs else (_nowhere, None)
+        fetch, keep = (blobs.get, partial(self._writes.put, blobs)) if blobs else (_nowhere, None)
         return Services(
             "inline", fetch, keep, self._dag, self._keeping.do, self._answers, seat=seat, withdrawal=withdrawal
         )

@@ -17,6 +17,7 @@ from hexdag_lab.lab.connection.connect import LeaderOptions
 from hexdag_lab.lab.connection.registry import Announcement
 from hexdag_lab.lab.connection.service import Service
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.pools import inline
 from hexdag_lab.worker.results.values import INLINE
 from tests.runtime.kit import until
 
@@ -101,6 +102,33 @@ def test_it_can_be_told_not_to_wait(url, tmp_path):
     gated.open.set()
     with pytest.raises(NotFinished):
         kept(url, run.id)
+
+
+def test_an_agent_that_outlives_its_lab_writes_no_blob(url, tmp_path):
+    contexts = []
+    place = FileBlobs(tmp_path / "blobs")
+    with hx.Lab(pool="inline", store=url, blobs=place) as lab:
+        lab.add_agent(hx.Agent("scout", on_event=lambda event, context: contexts.append(context)))
+        lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
+        store = until(lambda: contexts)[0].link.store
+        assert place.has(store(b"an answer in time").sha256)
+    assert not place.has(store(b"a late answer").sha256)
+
+
+def test_nor_does_a_node_of_the_inline_pool(url, tmp_path, monkeypatch):
+    worlds = []
+    execute = inline.execute_watched
+
+    def note_world(*arguments, **options):
+        worlds.append(arguments[-1])
+        return execute(*arguments, **options)
+
+    monkeypatch.setattr(inline, "execute_watched", note_world)
+    place = FileBlobs(tmp_path / "blobs")
+    with hx.Lab(pool="inline", store=url, blobs=place) as lab:
+        lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1))).wait(PATIENCE)
+        assert place.has(worlds[0].keep(b"an answer in time"))
+    assert not place.has(worlds[0].keep(b"a late answer"))
 
 
 def test_a_service_that_is_told_to_stop_waits_for_them_too(url):
