@@ -105,6 +105,7 @@ def chats(lab, model, cost):
     return lab.queue("desk", hx.Dag.of(chat), inputs={"url": model.url}, budget=budget, concurrency=12)
 
 
+@pytest.mark.usefixtures("next_day")
 def test_scarce_money_finishes_cases_and_the_request_for_more_stays_open(lab, model, capsys):
     desk = chats(lab, model, 25 * PRICE)  # a call reserves ten times its price
     for keys in ("a", "bcdefghijklm"):
@@ -122,6 +123,7 @@ def test_scarce_money_finishes_cases_and_the_request_for_more_stays_open(lab, mo
 
 
 @pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.usefixtures("next_day")
 def test_an_edit_lowers_the_budget_of_each_day_and_an_old_cell_undoes_no_increase(lab, model):
     chats(lab, model, 5)
     desk = chats(lab, model, 1)
@@ -133,6 +135,7 @@ def test_an_edit_lowers_the_budget_of_each_day_and_an_old_cell_undoes_no_increas
         assert chats(lab, model, 3).budget == expected
 
 
+@pytest.mark.usefixtures("next_day")
 def test_a_budget_below_what_was_spent_pauses_the_queue(lab, model):
     for key, cost in (("a", 1), ("b", PRICE)):
         desk = chats(lab, model, cost)

@@ -23,6 +23,7 @@ from hexdag_lab.runtime.publish.run_view import case_view
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS
 from tests.model_calls.billing import MODELS, PRICE, Model, ask
+from tests.model_calls.test_daily_and_item_budgets import next_day  # noqa: F401
 from tests.queues.walking import ME, PATIENCE, change_to, lines, mail, refund, request_of, settle, write
 
 
@@ -242,6 +243,7 @@ def test_a_crash_counts_against_the_proposal(lab, model, book):
     assert run_test(desk, propose(desk, solver(suffix=1))).broken == ["a", "b"]
 
 
+@pytest.mark.usefixtures("next_day")
 def test_a_test_stops_at_its_limit_and_takes_none_of_the_days_money(lab, model, book):
     desk = open_desk(lab, model, book, budget=hx.Budget(cost=0.15, per="day"))
     proposal = propose(desk, solver("polite"))
