@@ -28,11 +28,14 @@ export function CaseRating({ of, item, acts, next }: Props) {
   const input = useRef<HTMLInputElement>(null);
   const isUnsaved = useRef(false);
   const sent = useRef<DoRate["value"]>(null); // a quick Enter comes before the server has shown the rating
+  const saving = useRef(Promise.resolve(""));
   const rate = async (value: DoRate["value"], more: Pick<DoRate, "part" | "texts"> = {}) => {
     const note = value && typed !== undefined ? { note: typed } : {};
     sent.current = value;
     isUnsaved.current = false;
-    return !(await send({ act: "rate", key: of.key, value, ...note, ...more }));
+    // The server runs actions side by side, so an earlier rating could overwrite this one.
+    saving.current = saving.current.then(() => send({ act: "rate", key: of.key, value, ...note, ...more }));
+    return !(await saving.current);
   };
   const finish = async (value: DoRate["value"]) => {
     if (!value) say("Choose Good or Bad first.");
