@@ -49,6 +49,14 @@ def test_one_proposal_is_kept_then_revised_and_then_withdrawn(lab):
     assert len(lab.queue("desk").inbox()) == 1
 
 
+def test_a_call_with_only_inputs_says_that_it_has_dropped_an_edit_of_the_code(lab):
+    lab.queue("desk", graph(), inputs={"names": ["Ann"]})
+    lab.queue("desk", graph("b"), inputs={"names": ["Ann"]})
+    assert "solve is no longer proposed" in lab.queue("desk", inputs={"names": ["Bo"]}).cell_status.text
+    change = decide(lab.queue("desk", graph("b"), inputs={"names": ["Bo"]})).changeset
+    assert (list(change.nodes), list(change.inputs)) == (["solve"], ["names"])
+
+
 @pytest.mark.parametrize("end", ["reject", "withdraw"])
 def test_code_that_was_turned_down_comes_back_only_on_request(restartable, end):
     restartable.lab.queue("desk", graph())

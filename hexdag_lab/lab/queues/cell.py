@@ -85,6 +85,8 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     save_last_call(connection, name, LastCall(agreed, last.proposal if is_still_refused else id_, last.pulled))
     connection.names.share(name, namespaces_of(cell.dag.nodes.values()))
     state = connection.feed(name).state
+    if dag is None:
+        lines += _describe_dropped_code(state, own)
     if id_:
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
     conflicts = _nodes(merge.conflicts)
@@ -145,6 +147,14 @@ def _update_proposal(connection: Connection, name: str, change: Changeset, own: 
     shipped = connection.shipping.changeset(change)
     revises = "" if waiting is None else waiting.id
     return submit(connection, name, shipped, by=owner, reason=AS_IN + CELL, in_reply_to=revises, notebook=CELL).id
+
+
+def _describe_dropped_code(state: RunState, before: list[Proposal]) -> Iterator[str]:
+    """The cell has one open proposal, so a call with only `inputs` takes the place of one with the graph."""
+    for proposal in before:
+        if proposal.changeset.nodes and not proposal.terminal and state.proposals[proposal.id].terminal:
+            nodes = listed(sorted(proposal.changeset.nodes))
+            yield f"Your edit of {nodes} is no longer proposed. To propose it again, pass the graph too."
 
 
 def _describe(name: str, merge: CellMerge) -> Iterator[str]:
