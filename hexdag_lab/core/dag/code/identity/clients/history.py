@@ -27,13 +27,13 @@ from ...syntax import (
     run_at_once,
     single_imports,
 )
+from .cells import past_cells, python_in_magic
 
 #: Methods that configure their object. Any other is taken to use it, as `invoke` and `create` do.
 _CONFIGURING = re.compile(
     r"(add|set|register|remove|configure|enable|disable|instrument|mount)(_\w+)?|tool(_plain|set)?|instructions"
     r"|system_prompt|output_validator|append|clear|extend|insert|pop|setdefault|update"
 )
-_WRAPPING_MAGICS = ("capture", "node", "prun", "time")  #: those that run their cell once, as Python
 _COLOUR = re.compile(r"\x1b\[[\d;]*m")
 _ALL_LINES = sys.maxsize
 
@@ -164,30 +164,31 @@ class StatementHistory:
         return not has_effect and all(self._last_touched.get(read, -1) < earlier for read in statement.reads)
 
     def _executed(self) -> Iterator[PastStatement]:
-        line = _running_line(self.names)
-        cells = self.names.get("_ih")  # IPython's name for `In`, which users do not overwrite
-        if not isinstance(cells, list):
+        file, line = _running_line(self.names)
+        cells = past_cells(self.names)
+        if cells is None:
             statements, self.running = _statements_before(_file_text(self.names), line, self.module == "__main__")
             yield from statements
             return
-        cells = list(cells) if any(cells) else _compiled_cells(self.names)
         errors = _errors_by_cell(self.names)
-        for number, cell in enumerate(cells):
-            if number in errors:
-                yield from _of_failed_cell(cell, number, errors[number])
-            elif number == len(cells) - 1:
-                statements, self.running = _statements_before(cell, line, True)
+        latest = {cell.file: cell for cell in cells}
+        running = latest.get(file) or latest.get("")  # the cells of `In` have no file
+        for cell in cells:
+            if cell.number in errors and not cell.file:
+                yield from _of_failed_cell(cell.text, cell.number, errors[cell.number])
+            elif cell is running:
+                statements, self.running = _statements_before(cell.text, line, True)
                 yield from statements
             else:
-                yield from _statements_before(cell, _ALL_LINES, True)[0]
+                yield from _statements_before(cell.text, _ALL_LINES, True)[0]
 
 
 def texts_of(names: dict[str, Any]) -> list[str]:
     """Return the cells that have run with some globals, each once, or else the text of their script or module."""
-    cells = names.get("_ih")
-    if not isinstance(cells, list):
+    cells = past_cells(names)
+    if cells is None:
         return [_file_text(names)]
-    latest_first = dict.fromkeys(reversed(cells if any(cells) else _compiled_cells(names)))
+    latest_first = dict.fromkeys(cell.text for cell in reversed(cells))
     return list(reversed(latest_first))
 
 
@@ -196,14 +197,14 @@ def top_level_of(text: str, *, is_main: bool) -> list[ast.stmt]:
     return [statement.tree for statement in _statements_before(text, _ALL_LINES, is_main)[0]]
 
 
-def _running_line(names: dict[str, Any]) -> int:
-    """Return the top-level line that some thread is running with these globals; `_ALL_LINES` if none is."""
-    line = _ALL_LINES
+def _running_line(names: dict[str, Any]) -> tuple[str, int]:
+    """Return the file and the top-level line that some thread is running with these globals, or `_ALL_LINES`."""
+    place = "", _ALL_LINES
     for innermost in innermost_frames().values():
         for frame in stack_from(innermost):  # the outermost counts, since a magic runs its own code inside the cell's
             if frame.f_globals is names and frame.f_code.co_name == "<module>":
-                line = frame.f_lineno
-    return line
+                place = frame.f_code.co_filename, frame.f_lineno
+    return place
 
 
 # By file: the spec of its module, which a reload replaces, and the text. An edit that was not loaded must not count.
@@ -218,14 +219,6 @@ def _file_text(names: dict[str, Any]) -> str:
         linecache.checkcache(file)
         _TEXTS[file] = identity, "".join(linecache.getlines(file, names))
     return _TEXTS[file][1] if file else ""
-
-
-def _compiled_cells(names: dict[str, Any]) -> list[str]:
-    """Return the cells that IPython has compiled. They stand in for the history, which nbval switches off."""
-    with suppress(KeyError, AttributeError):
-        is_cell = names["get_ipython"]().compile.format_code_name
-        return ["".join(linecache.getlines(file)) for file in list(linecache.cache) if is_cell(file)]
-    return []
 
 
 def _errors_by_cell(names: dict[str, Any]) -> dict[int, dict[str, Any]]:
@@ -257,7 +250,7 @@ def _statements_before(
         if first_line(tree) > line:
             break
         holds_line = line <= (tree.end_lineno or 0)
-        if (inner := _in_magic(tree)) is not None:
+        if (inner := python_in_magic(tree)) is not None:
             ended += [PastStatement(one.tree, has_failed) for one in _statements_before(inner, _ALL_LINES, True)[0]]
         elif isinstance(tree, ast.If) and has_no_effect(tree):  # `if __name__ == "__main__":`
             todo += reversed(tree.body) if is_main else ()
@@ -274,14 +267,6 @@ def _statements_before(
         else:
             return ended, PastStatement(tree)
     return ended, None
-
-
-def _in_magic(tree: ast.stmt) -> str | None:
-    """Return the Python in a cell such as `%%time`, which IPython keeps as a call; None for any other statement."""
-    match tree:
-        case ast.Expr(ast.Call(ast.Attribute(attr="run_cell_magic"), [ast.Constant(name), _, ast.Constant(str(cell))])):
-            return cell if name in _WRAPPING_MAGICS else None
-    return None
 
 
 def _header_of(block: ast.With | ast.AsyncWith | ast.For) -> PastStatement:
