@@ -3,6 +3,8 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.notebook import live_graph
+from tests.lab import gates
 from tests.lab.notebook.conftest import notebook as notebook
 from tests.tools.desk import lines
 
@@ -75,6 +77,65 @@ def test_an_edit_in_another_cell_runs_at_once_only_in_a_dry_run(notebook, option
     notebook.cells("LIMIT = 1", "@hx.node\ndef limit():\n    return LIMIT", "run.wait(60)", "LIMIT = 2")
     assert list(notebook.get("run.stale")) == stale
     assert stale or notebook.get("run.wait(60)")["limit"] == 2
+
+
+CHAIN = """
+import sys  # an import of the gates would make their state a part of the code
+FIRST = SECOND = THIRD = 1
+
+@hx.node
+def first():
+    return FIRST
+
+@hx.node
+def second(first):
+    sys.modules['tests.lab.gates'].pass_through('second')
+    return first * SECOND
+
+@hx.node
+def third(second):
+    sys.modules['tests.lab.gates'].pass_through('third')
+    return second * THIRD
+"""
+
+
+@pytest.mark.parametrize("constant", ["FIRST", "SECOND", "THIRD"])
+@pytest.mark.parametrize("third_is", ["RUNNING", "SUCCEEDED"])
+def test_an_edit_leaves_nothing_outdated_if_nodes_move_on_while_it_is_proposed(
+    notebook, monkeypatch, request, constant, third_is
+):
+    gates.reset()
+    request.addfinalizer(gates.reset)
+    notebook.live("dry_run=True")
+    notebook.cells(CHAIN, "run.follow(repeat=600)", "run.result('first')")
+    feed = notebook.get("run").feed
+    feed.wait(lambda state: state.nodes["second"].state == "RUNNING", 60)
+    submit = live_graph.submit
+
+    def submit_late(*arguments, **options):
+        monkeypatch.setattr(live_graph, "submit", submit)
+        gates.open_gate("second")
+        if third_is == "SUCCEEDED":
+            gates.open_gate("third")
+        feed.wait(lambda state: state.nodes["third"].state == third_is, 60)
+        return submit(*arguments, **options)
+
+    monkeypatch.setattr(live_graph, "submit", submit_late)
+    printed = notebook.cell(f"{constant} = 2")
+    gates.open_gate("third")
+    assert "run_stale" not in printed
+    assert notebook.get("run.wait(60)")["third"] == 2
+
+
+def test_a_node_that_changes_its_module_does_not_start_itself_again(notebook, request):
+    request.addfinalizer(gates.reset)
+    notebook.live("dry_run=True")
+    notebook.cell("@hx.node\ndef look():\n    from tests.lab import gates\n    gates.called('look')")
+    feed = notebook.get("run.feed")
+    feed.wait(lambda state: state.nodes["look"].passed, 60)
+    notebook.cell("pass")
+    assert notebook.read("run.wait(60)")[0] == {"look": None}
+    assert notebook.attempts() == {"look": 1}
 
 
 @pytest.mark.filterwarnings("ignore:send_mail has not run")

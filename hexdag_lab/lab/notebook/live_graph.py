@@ -24,7 +24,7 @@ from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.identity.function_code import Code
 from ...core.dag.code.source.pieces import dead_defaults
 from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import reloaded, removal, same_node
+from ...core.dag.code_change import changed_names, reloaded, removal, same_node
 from ...core.dag.dag import Dag
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
@@ -50,7 +50,7 @@ from .earlier_prices import pass_on_prices
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
 from .live_inputs import LiveInputs
-from .loaded_modules import modules_in
+from .loaded_modules import is_module_state, modules_in
 from .refresh import Refresh, refresh
 from .taken_cells import TakenCells
 
@@ -404,12 +404,23 @@ class LiveGraph(FollowingRun):
                     self.stop()
                     self.sync = GraphSync(f"the notebook {other} follows run {self.run_id} now")
                 else:
-                    self.sync = self._synced()
+                    self.sync = self._sync_dry_run() if self.is_dry_run else self._synced()
             except (HexdagError, OSError) as error:
                 self.sync = GraphSync(f"the graph is unchanged: {error}", self.sync.behind)
             finally:
                 self._updating = 0
             self.on_sync()
+
+    def _sync_dry_run(self) -> GraphSync:
+        """A node that finishes while an edit is on its way is only marked as stale. A dry run need not ask about it."""
+        unfinished = {name for name, rec in self.feed.state.nodes.items() if not rec.passed}
+        while True:
+            sync = self._synced()
+            late = {name for name, rec in self.feed.state.nodes.items() if rec.passed and rec.stale} & unfinished
+            if not late or sync.held or sync.problem:
+                return sync
+            self._wanted |= late
+            unfinished -= late
 
     def _synced(self) -> GraphSync:
         self._scan()
@@ -498,7 +509,7 @@ class LiveGraph(FollowingRun):
         inputs_changed = {node for node, name in inputs.items() if node in self.defined and name not in in_place}
         wanted = self._wanted | inputs_changed
         if state.dry_run:  # an agent's prompt and tools are mostly in other cells than its node
-            wanted.update(found.change.changed)
+            wanted.update(name for name in found.change.changed if not _may_be_own_doing(state, found.change, name))
         return refresh(
             state,
             found.change,
@@ -574,6 +585,14 @@ class LiveGraph(FollowingRun):
             and (f"def {spec.code.name}(" not in saved if saved else name not in self._earlier)
         )
         return former, proposed
+
+
+def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
+    """On the inline pool, a node may fill a list in the notebook's own module. Each rerun would then cause the next."""
+    if change.target is None or name not in state.nodes or state.nodes[name].worker != "inline":
+        return False
+    changed = changed_names(state.dag.nodes[name].code, change.target.nodes[name].code)
+    return bool(changed) and all(map(is_module_state, changed))
 
 
 def _wired_as_in(dag: Dag, cell: Defined) -> NodeSpec:

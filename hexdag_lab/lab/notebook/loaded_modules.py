@@ -5,14 +5,11 @@ Python keeps such a module as it was loaded, and nodes get it that way. So the u
 
 from __future__ import annotations
 
-import ast
 import linecache
 import sys
-from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import decode_source
 from pathlib import Path
@@ -25,9 +22,8 @@ import psutil
 from ...core.dag.code.identity.definition_source import functions_in, shape_of, source_of
 from ...core.dag.code.identity.reached_names import as_written
 from ...core.dag.code.references import codes_in, module_of, plain_function
-from ...core.dag.code.syntax import compiled, lines_of, name_nodes, tree_bytes, tree_or_none
-from ...core.dag.node import Node, NodeSpec
-from ...pickling.module_files import imports_in
+from ...core.dag.code.syntax import compiled, lines_of, tree_bytes, tree_or_none
+from ...core.dag.node import Node
 from ...pickling.ship import own_modules
 
 if TYPE_CHECKING:
@@ -98,23 +94,6 @@ class LoadedModules:
             elif old := self._left_over(known.members, getattr(module, "__dict__", known.members)):
                 yield f"{name} was reloaded, but the notebook still has its old {', '.join(old)}; run the import again"
 
-    def overridden(self, specs: Iterable[NodeSpec]) -> Iterator[str]:
-        """Yield a sentence for each constant that a cell has set in a module which a node imports from its file."""
-        changed = [
-            (name, key)
-            for name, known in sorted(self._loaded.items())
-            for key, value in _constants_in(known.text).items()
-            if not known.edited and not _is_same(getattr(sys.modules.get(name), key, value), value)
-        ]
-        for spec in specs if changed else ():
-            imported = set(imports_in(spec.fn.__code__, "")) if isinstance(spec.fn, FunctionType) else set()
-            for name, key in changed:
-                if name in imported and f"{name}.{key}" in dict(spec.code.reached):
-                    yield (
-                        f"{spec.code.name} imports {name} from its file, so it does not see the notebook's value of "
-                        f"{name}.{key}; move the import out of the function"
-                    )
-
     def _left_over(self, before: dict[str, Any], now: dict[str, Any]) -> list[str]:
         """Return the notebook's names for what a reload has replaced, as after `from helpers import clean`."""
         old = {key: value for key, value in before.items() if now.get(key) is not value and not key.startswith("__")}
@@ -131,6 +110,13 @@ def modules_in(shell: InteractiveShell) -> LoadedModules:
     if shell not in _modules:
         _modules[shell] = LoadedModules(shell)
     return _modules[shell]
+
+
+def is_module_state(dotted: str) -> bool:
+    """Return whether a name such as "shop.lookups" is data in one of the user's modules, but no code or text."""
+    module, _, name = dotted.rpartition(".")
+    value = getattr(own_modules().get(module), name, "")
+    return not (callable(value) or isinstance(value, str))
 
 
 def _own_source_modules() -> Iterator[tuple[str, ModuleType, ModuleSpec]]:
@@ -179,26 +165,6 @@ def _keep_source(module: ModuleType, file: str, text: bytes) -> None:
             source_of(definition)
     finally:
         linecache.cache.pop(file, None)
-
-
-@lru_cache(maxsize=100)
-def _constants_in(text: bytes) -> dict[str, object]:
-    """Return the public names that a module assigns only once, to a number, a string or the like."""
-    tree = tree_or_none(text) or ast.Module([], [])
-    stores = Counter(name.id for name in name_nodes(tree) if type(name.ctx) is ast.Store)
-    found: dict[str, object] = {}
-    for statement in tree.body:
-        match statement:
-            case ast.Assign([ast.Name(name)], ast.Constant(value)) | ast.AnnAssign(
-                ast.Name(name), _, ast.Constant(value)
-            ):
-                if stores[name] == 1 and not name.startswith("_"):
-                    found[name] = value
-    return found
-
-
-def _is_same(value: object, constant: object) -> bool:
-    return type(value) is type(constant) and value == constant
 
 
 def _code_in(text: bytes) -> bytes:

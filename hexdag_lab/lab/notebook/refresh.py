@@ -99,7 +99,9 @@ def refresh(
         held |= {name: _cost(dag, name, work) for name in sorted(first - failed)}
         again = set()
 
-    restart = {name for name in touched if name not in back and (name in again or name in edited - done - running)}
+    # A node that waits now may have started with its old code by the time that the change is applied.
+    unstarted = (edited | replaced if state.dry_run else edited) - done - running
+    restart = {name for name in touched if name not in back and (name in again or name in unstarted)}
     handling = {
         name: Handling("restart", "rerun") if name in restart - done else Handling("finish_old", "stale")
         for name in (*replaced, *change.removed)

@@ -90,7 +90,6 @@ class LiveCells:
             yield sync.problem
         yield from sync.overridden
         yield from self._graph.modules.remarks()
-        yield from self._graph.modules.overridden(one.spec for one in defined.values())
         for name, param in sync.waiting.items():
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"

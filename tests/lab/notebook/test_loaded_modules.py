@@ -58,10 +58,10 @@ def test_a_result_of_the_old_code_is_not_taken_for_that_of_the_edited_file(noteb
     assert notebook.get("scaled.result(20)") == 21
 
 
-def test_a_constant_that_a_cell_sets_is_said_not_to_reach_a_node_that_imports_the_module(notebook, tools):
+def test_a_constant_that_a_cell_sets_reaches_a_node_that_imports_the_module(notebook, tools):
     inner = "@hx.node\ndef inner():\n    from my_tools import scale\n    return scale(10)"
     outer = "@hx.node\ndef outer():\n    return my_tools.scale(10)"
     assert "does not see" not in notebook.open().cells("import my_tools", inner, outer, "run.wait(20)")
     said = notebook.cells("my_tools.RATE = 3", "outer.result(20)")
-    assert said.count("does not see") == 1
-    assert "inner imports my_tools from its file, so it does not see the notebook's value of my_tools.RATE" in said
+    assert "does not see" not in said
+    assert notebook.get("inner.result(20)") == 30
