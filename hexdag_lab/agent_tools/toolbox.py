@@ -327,7 +327,7 @@ class Toolbox:
             return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
         try:
-            return self._proposed(run, make)
+            return self._submit(run, make)
         except ValidationError as error:
             found = error.errors(include_url=False)
             return problems(*(f"{sentence(one)}; `catalogue` has the form of the steps" for one in found))
@@ -355,7 +355,7 @@ class Toolbox:
                 node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=read
             )
 
-        return self._proposed(run, make)
+        return self._submit(run, make)
 
     def edit(
         self,
@@ -390,7 +390,7 @@ class Toolbox:
                 base=self._base(target, base, code or {}, [*(params or ()), *(remove or ())]),
             )
 
-        return self._proposed(run, make)
+        return self._submit(run, make)
 
     def _base(self, run: Run, base: int | None, code: Mapping[str, str], others: Iterable[str] = ()) -> int | None:
         """The version in which it has read one of these nodes, if somebody else has changed that node since."""
@@ -415,22 +415,23 @@ class Toolbox:
             values = editor.values(node, params)
             return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
-        return self._proposed(run, make)
+        return self._submit(run, make)
 
     def bad_cases(self, run: str = "") -> dict[str, Any]:
         """A queue's bad cases, and its prompts."""
-        found = self._run(run)
+        target = self._run(run)
         if not self.sees_rows:
-            return {"run": found.id, "text": "cases are data; to read them, ask the owner to invite you with rows=True"}
-        view = found.view.seen_by(self.agent)
+            return {
+                "run": target.id,
+                "text": "cases are data; to read them, ask the owner to invite you with rows=True",
+            }
+        view = target.view.seen_by(self.agent)
         parts = [*bad_cases_text(view, list(view.dag)), *prompts_text(find_prompts(view, list(view.dag)))]
-        return {"run": found.id, "text": "\n\n".join(parts) or "only a queue has cases"}
+        return {"run": target.id, "text": "\n\n".join(parts) or "only a queue has cases"}
 
     def retry(self, reason: str, node: str = "", run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose to retry a failed or cancelled node; default: all of them."""
-        return self._proposed(
-            run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to)
-        )
+        return self._submit(run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to))
 
     def rerun(
         self,
@@ -446,11 +447,11 @@ class Toolbox:
         def make(target: Run) -> ProposalHandle:
             return target.rerun(node, self.agent, reason, items=items, actions=actions, in_reply_to=in_reply_to)
 
-        return self._proposed(run, make)
+        return self._submit(run, make)
 
     def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose to go back to a version, with the results that it had: see `versions`."""
-        return self._proposed(run, lambda target: target.revert(to, self.agent, reason, in_reply_to=in_reply_to))
+        return self._submit(run, lambda target: target.revert(to, self.agent, reason, in_reply_to=in_reply_to))
 
     def ask(
         self,
@@ -472,9 +473,9 @@ class Toolbox:
             change = Changeset.on(target.dag).add_node(asked)
             return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
-        return self._proposed(run, make)
+        return self._submit(run, make)
 
-    def _proposed(self, run: str, make: Callable[[Run], ProposalHandle | list[str]]) -> dict[str, Any]:
+    def _submit(self, run: str, make: Callable[[Run], ProposalHandle | list[str]]) -> dict[str, Any]:
         """Create a proposal, and return its state or the problems with it."""
         target = self._run(run)
         try:

@@ -129,7 +129,8 @@ class MapAttempt:
         self._steps = node_scope.attempt
         self._renames = Renames([], {})
         if self._plan is not None:
-            self._steps.gone_items, self._renames = tuple(self._plan.gone_items), Renames(*self._plan.renames)
+            self._steps.gone_items = tuple(self._plan.gone_items)
+            self._renames = Renames(*self._plan.renames)
         elif task.is_in_run and self._is_heard:
             acted = steps.acted | steps.acted_below
             if task.effects:  # each item that has run may have acted

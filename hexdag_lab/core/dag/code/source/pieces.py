@@ -109,7 +109,8 @@ def code_in(source: NodeSource) -> NodeCode:
     used_names += [name for _module, name in source.uses]  # such as the classes of its parameters
     clients = [part for part in source.definitions if part.lacks.startswith(MODEL_CLIENT)]
     of_clients = {name for part in clients for _module, name in part.uses}  # such as an agent's prompt
-    used_names += [one.name for one in others if one.name in of_clients and one.kind != "import" and not one.lacks]
+    defined = [piece.name for piece in others if piece.kind != "import" and not piece.lacks]
+    used_names += [name for name in defined if name in of_clients]
     kept = always_kept | _pieces_used_by(used_names, others)
     return NodeCode(function, pieces=tuple(piece for piece in others if piece in kept))
 
