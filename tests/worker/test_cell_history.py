@@ -27,6 +27,7 @@ def run_cells(cells, request, tmp_path):
     if request.param == "by content":
         shell.compile = XCachingCompiler()
     (tmp_path / "large.py").write_text(LARGE)
+    (tmp_path / "options.py").write_text("OPTIONS = dict(model='large')")
     saved = [nbformat.v4.new_markdown_cell(SMALL), nbformat.v4.new_code_cell(f"%pwd\n{LARGE}")]
     nbformat.write(nbformat.v4.new_notebook(cells=saved), tmp_path / "a model.ipynb")
 
@@ -49,6 +50,7 @@ def run_cells(cells, request, tmp_path):
         [f"get_ipython().run_cell({SMALL!r})\n{LARGE}"],
         [SMALL, "%run -i large.py"],
         [SMALL, "%run -i large"],
+        ["%run options.py", "runner = Runner(**OPTIONS)", "%run options.py"],
         [SMALL, "%run 'a model.ipynb'"],
     ],
 )

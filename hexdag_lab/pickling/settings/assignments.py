@@ -12,15 +12,14 @@ import linecache
 import re
 import sys
 import threading
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from importlib.util import resolve_name
 from io import TextIOWrapper
+from itertools import product
 from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from ...core.base.thread_frames import innermost_frames, stack_from
 from ...core.dag.code.identity.clients.history import texts_of
@@ -30,15 +29,22 @@ from . import effects
 from .call_state import SETTER
 from .effects import CALLED, COMPUTED, Chain, CodeEffects
 from .library_globals import home_of, is_vendored
-from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read
+from .origins import NameOrigins, absolute_place
+from .setters import effect_of
+from .values import CONTAINERS, MISSING, attributes_of, value_at
 
 MAX_ARGUMENT_DEPTH = 2  #: as in `prepare(vendor.config.http)`; a recursive function would go on forever
+MAX_OWNER_DEPTH = 4  #: the same for `self.parent.prepare()`
+MAX_INSTANCES = 5  #: of one class; more are data
 #: Functions whose effect stays inside their library. Those for plots, seeds and logs are not worth a warning.
 _CONFIGURES = re.compile(r"configure|set_(global_\w+|\w*(key|url|uri|base|host|endpoint|provider|client))")
 #: The same for the methods of a library's global object.
 _CHANGES_OBJECT = re.compile(r"(add|append|configure|disable|enable|init|load|merge|register|set|update|use)(_\w+)?")
-_ASSIGNS = re.compile(r"^[ \t]*(\w+)[.\[][^\n=(]*(?:=|\b(?:add|append|configure|extend|update|set_\w+)\()", re.M)
-_RUNS_ON_IMPORT = re.compile(r"^(?:[\w.]+\(|for )", re.M)
+_ASSIGNS = re.compile(
+    r"^[ \t]*(\w+)[.\[][^\n=(]*(?:=|\b(?:add|append|configure|extend|update|(?:set|use|enable|disable)_\w+)\()", re.M
+)
+#: A call, a loop or an assignment inside an object at the top level, or a call of an imported setter anywhere.
+_RUNS_ON_IMPORT = re.compile(r"^(?:[\w.]+\(|for |\w+[.\[][^\n=(]*=|[ \t]+(?:set|use|enable|disable)_\w+\()", re.M)
 
 
 @dataclass
@@ -77,6 +83,9 @@ _PROGRAM, _SETUP, _NOBODY = "__main__", "<setup>", "<nobody>"
 class Assignments:
     """Searches the script or the cells, the user's modules `own`, and the functions that those call."""
 
+    #: The state of the user's modules at the last search, and those in which it found something.
+    _last_search: ClassVar[tuple[object, list[str]]] = None, []
+
     def __init__(self, own: Mapping[str, ModuleType]) -> None:
         self.places: dict[SettingPlace, SettingAssignment] = {}
         self._own = own
@@ -84,24 +93,54 @@ class Assignments:
         self._executed: set[tuple[str, str]] = set()
         self._called: list[tuple[CodeType, dict[str, Any], str, _GivenPlace]] = []
         self._setters: list[SettingPlace] = []
+        self._n_findings = 0
         self._origins = NameOrigins(own)
-        main = attributes_of(sys.modules.get("__main__"))
-        if not is_library_file(str(main.get("__file__"))):
-            self._search_top_level(main, _PROGRAM)
-        for name, module in own.items():
-            if not is_vendored(name) and any(_may_assign(text) for text in texts_of(vars(module))):
-                self._search_top_level(vars(module), name)
+        self._main = attributes_of(sys.modules.get("__main__"))
+        if not is_library_file(str(self._main.get("__file__"))):
+            self._search_top_level(self._main, _PROGRAM)
         for frame in stack_from(innermost_frames().get(threading.main_thread().ident or 0) or sys._getframe()):
             if not frame.f_code.co_name.startswith("<"):
                 self._search_function(frame.f_code, frame.f_globals, _PROGRAM, None)
-        for call in self._called:  # grows during the loop; a large project would exceed the limit of recursion
-            self._search_function(*call)
+        self._search_called()
+        self._search_modules()
         for place in self._setters:  # last, because the program may have replaced such a function
             self.places.setdefault(place, SettingAssignment(is_call=True))
 
+    def _search_modules(self) -> None:
+        """Most modules assign nothing, so they are searched again only after an import, a reload or a new variable."""
+        sizes = [(name, id(vars(module).get("__spec__")), len(vars(module))) for name, module in self._own.items()]
+        state = len(sys.modules), sizes
+        last_state, names = Assignments._last_search
+        with_findings = []
+        for name in names if state == last_state else self._own:
+            variables = vars(self._own[name])
+            if is_vendored(name) or not any(_may_assign(text) for text in texts_of(variables)):
+                continue
+            before = self._n_findings
+            self._search_top_level(variables, name)
+            self._search_called()
+            if self._n_findings > before:
+                with_findings.append(name)
+        if state != last_state:
+            Assignments._last_search = state, with_findings
+
+    def _search_called(self) -> None:
+        for call in self._called:  # grows during the loop; a large project would exceed the limit of recursion
+            self._search_function(*call)
+        self._called.clear()
+
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
+        imported: dict[str, SettingPlace] = {}
         for text in texts_of(names):
-            self._search(effects.of_text(text, runner == _PROGRAM), _SettingsScope(names, {}), runner)
+            body = effects.of_text(text, runner == _PROGRAM)
+            self._search(body, _SettingsScope(names, {}), runner)
+            imported |= body.imports
+            for name in body.bound:
+                imported.pop(name, None)
+            for chain in body.changes:
+                if chain.root in imported:  # a later cell may have deleted the name, or given it to something else
+                    local = {chain.root: absolute_place(imported[chain.root], names)}
+                    self._note_change(chain, _SettingsScope(names, local), runner)
 
     def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, given: _GivenPlace) -> None:
         if is_library_file(code.co_filename) or (code, runner, given) in self._seen:
@@ -114,11 +153,11 @@ class Assignments:
         local = {**outer.local, **dict.fromkeys(body.local)}
         if given is not None:
             local.update([given])
-        local |= {name: _absolute(place, outer.names) for name, place in body.imports.items()}
+        local |= {name: absolute_place(place, outer.names) for name, place in body.imports.items()}
         scope = _SettingsScope(outer.names, local)
         for name, chain in body.aliases.items():
             if name in body.local:
-                local[name] = self._place_of(chain, scope)
+                local[name] = self._locate(chain, scope)
         return scope
 
     def _search(self, body: CodeEffects, scope: _SettingsScope, runner: str) -> None:
@@ -129,7 +168,7 @@ class Assignments:
         for chain in body.calls:
             self._note_setter(chain, scope, runner)
             if runner != _NOBODY:
-                self._follow(chain, scope, runner)
+                self._follow(chain, scope, runner, body.methods)
         for text in _executed_texts(body, scope.names):
             if (text, runner) not in self._executed:
                 self._executed.add((text, runner))
@@ -151,7 +190,7 @@ class Assignments:
     def _computed_changes(self, body: CodeEffects, scope: _SettingsScope) -> Iterator[Chain]:
         """For `setattr(owner, name, …)`, try the words of its statement. If none fits, the name is `COMPUTED`."""
         for owner, statement in body.computed:
-            if place := self._place_of(owner, scope):
+            if place := self._place_of(owner._replace(in_place=True), scope):
                 words = _words_of(statement, scope.names)
                 if all(value_at(place.below(word)) is MISSING for word in words):
                     words.append(COMPUTED)
@@ -162,6 +201,7 @@ class Assignments:
         place = self._place_of(call, scope) if runner != _PROGRAM and _is_setter(call) else None
         if place is not None and place.path and place.module not in self._own and CALLED not in place.path:
             self._setters.append(place)
+            self._n_findings += 1
 
     def _is_internal(self, place: SettingPlace, chain: Chain, scope: _SettingsScope, runner: str) -> bool:
         """Whether a module only builds itself, or fills a cache of its own."""
@@ -172,6 +212,7 @@ class Assignments:
         return any(place.name in effects.lazy_names(text) for text in texts_of(scope.names))
 
     def _note(self, place: SettingPlace, runner: str) -> SettingAssignment:
+        self._n_findings += 1
         assignment = self.places.setdefault(place, SettingAssignment())
         if runner == _PROGRAM:
             assignment.by_program = True
@@ -183,29 +224,48 @@ class Assignments:
             assignment.importers.add(runner)
         return assignment
 
-    def _follow(self, call: Chain, scope: _SettingsScope, runner: str) -> None:
-        """Search a function of the user's, or note one that configures a library."""
+    def _follow(self, call: Chain, scope: _SettingsScope, runner: str, methods: Collection[str] = ()) -> None:
+        """Search a function of the user's, or note one that configures a library.
+
+        If it is a class, `methods` are those that the same code may call on the new object."""
         if CALLED in call.path or call.in_place:
             return
-        place = self._place_of(call, scope)
-        if place is not None and place.module not in self._own:
-            if place.path and _configures(place):
-                entries = _entries_for(value_at(place), call.keywords)
-                for entry in entries:
-                    self._note(entry, runner).in_place = False
-                if not entries:
-                    self._note(place, runner).is_call = True
+        place = self._locate(call, scope)
+        if place is not None and place.module != _PROGRAM and place.module not in self._own:
+            if place.path:
+                self._note_library_call(place, call, runner)
             return
         owner = None
         if place is not None:
-            function = _peek(self._own[place.module], place)
-            owner = place._replace(path=place.path[:-1])
+            function = _peek(self._own.get(place.module) or sys.modules.get(_PROGRAM), place)
+            owner = place._replace(path=place.path[:-1]) if len(place.path) <= MAX_OWNER_DEPTH else None
         elif call.root not in scope.local:
             function = _peek(scope.names.get(call.root), SettingPlace("", call.path))
         else:
             return
         arguments = {key: self._argument_place(chain, scope) for key, chain in call.arguments}
-        self._add_call(function, owner, arguments, runner)
+        if not issubclass(type(function), type):
+            self._add_call(function, owner, arguments, runner)
+        elif not is_vendored(str(function.__module__)):
+            variables = [name for name, value in scope.names.copy().items() if type(value) is function]
+            instances = [self._locate(Chain(name), scope) for name in variables[:MAX_INSTANCES]]
+            for name, instance in product(("__init__", "__post_init__", *sorted(methods)), instances or [None]):
+                if type(method := inspect.getattr_static(function, name, None)) is FunctionType:
+                    given = arguments if name == "__init__" else {}
+                    self._add_call(MethodType(method, function), instance, given, runner)
+
+    def _note_library_call(self, place: SettingPlace, call: Chain, runner: str) -> None:
+        """Note where a call has put its settings, or else the call itself, of which a worker warns."""
+        if _configures(place):
+            entries = dict.fromkeys(_entries_for(value_at(place), call.keywords), False)
+        elif (effect := effect_of(place)) is not None:
+            entries = effect.places if effect.can_be_copied else {}
+        else:
+            return
+        for entry, in_place in entries.items():
+            self._note(entry, runner).in_place &= in_place
+        if not entries:
+            self._note(place, runner).is_call = True
 
     def _argument_place(self, argument: Chain, scope: _SettingsScope) -> SettingPlace | None:
         """Return the place of a module, or of something in a library. The user's own objects are mostly data."""
@@ -236,58 +296,18 @@ class Assignments:
                         self._called.append((code, each.__globals__, runner, (name, place)))
 
     def _place_of(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
+        place = self._locate(chain, scope)
+        return None if place is None or place.module == _PROGRAM else place
+
+    def _locate(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
+        """Like `_place_of`, but also for an object of the script or notebook, which may hold a library."""
         if chain.root in scope.local:
             start = scope.local[chain.root]
         else:
             start = self._origins.of(chain.root, scope.names)
-        return None if start is None else _in_last_module(start.below(*chain.path))
-
-
-class NameOrigins:
-    """Tells where global variables were imported from. `own` names the user's modules."""
-
-    def __init__(self, own: Mapping[str, ModuleType]) -> None:
-        self._own = own
-        self._bindings: dict[int, tuple[dict[str, SettingPlace], dict[str, Chain]]] = {}
-
-    def of(self, name: str, names: dict[str, Any], *, follows_alias: bool = True) -> SettingPlace | None:
-        """Return where the value of a global is found by importing; None if the script or notebook has made it."""
-        value = names.get(name, MISSING)
-        if issubclass(type(value), ModuleType):
-            return SettingPlace(str(attributes_of(value).get("__name__")))
-        if value is MISSING:
-            return None
-        imports, aliases = self._bindings_of(names)
-        place = imports.get(name)
-        if follows_alias and place is None and (alias := aliases.get(name)):
-            start = self.of(alias.root, names, follows_alias=False)
-            place = start and _in_last_module(start.below(*alias.path))
-        if place is not None and type(value) not in SCALARS and (is_cached_result(place) or value_at(place) is value):
-            return place
-        module = str(names.get("__name__"))
-        return home_of(value) or (SettingPlace(module, (name,)) if module in self._own else None)
-
-    def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, SettingPlace], dict[str, Chain]]:
-        if id(names) not in self._bindings:
-            imports, aliases = self._bindings[id(names)] = dict[str, SettingPlace](), dict[str, Chain]()
-            for text in texts_of(names):
-                body = effects.of_text(text, names.get("__name__") == _PROGRAM)
-                imports |= {name: _absolute(place, names) for name, place in body.imports.items()}
-                aliases |= body.aliases
-        return self._bindings[id(names)]
-
-
-def value_at(place: SettingPlace) -> Any:
-    """Return the value at a place in this process, or `MISSING`. It imports nothing."""
-    return read(sys.modules.get(place.module, MISSING), place.path)
-
-
-def is_cached_result(place: SettingPlace) -> bool:
-    """Return whether a place lies in the result of a function with `functools.cache`."""
-    if CALLED not in place.path:
-        return False
-    function = value_at(place._replace(path=place.path[: place.path.index(CALLED)]))
-    return hasattr(type(function), "cache_info")
+            if start is None and chain.root in scope.names and scope.names is self._main:
+                start = SettingPlace(_PROGRAM, (chain.root,))
+        return start and self._origins.resolve(start.below(*chain.path), scope.names, in_place=chain.in_place)
 
 
 def _peek(value: Any, place: SettingPlace) -> Any:
@@ -297,6 +317,8 @@ def _peek(value: Any, place: SettingPlace) -> Any:
         attribute = attributes_of(value).get(step)
         if type(attribute) is classmethod:
             value = MethodType(attribute.__func__, value)
+        elif type(attribute) is staticmethod:
+            value = attribute.__func__
         elif attribute is None and type(member) is FunctionType:
             value = MethodType(member, value)
         else:
@@ -369,20 +391,3 @@ def _executed_texts(body: CodeEffects, names: dict[str, Any]) -> Iterator[str]:
             linecache.checkcache(text)
             text = "".join(linecache.getlines(text))
         yield text
-
-
-def _absolute(place: SettingPlace, names: dict[str, Any]) -> SettingPlace:
-    with suppress(ImportError):  # a relative import that leads nowhere
-        return place._replace(module=resolve_name(place.module, names.get("__package__")))
-    return place
-
-
-def _in_last_module(place: SettingPlace) -> SettingPlace:
-    """Start a place at the last module on its path, so that `shop.stripe.api_base` is `stripe.api_base`."""
-    while len(place.path) > 1:
-        inner = attributes_of(sys.modules.get(place.module)).get(str(place.path[0]))
-        name = attributes_of(inner).get("__name__") if issubclass(type(inner), ModuleType) else None
-        if name is None or sys.modules.get(name) is not inner:
-            break
-        place = SettingPlace(name, place.path[1:])
-    return place

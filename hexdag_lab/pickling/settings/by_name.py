@@ -10,9 +10,10 @@ from typing import Any
 import cloudpickle
 
 from ...core.runs.settings import SettingPlace
-from .assignments import Assignments, NameOrigins, value_at
+from .assignments import Assignments
 from .library_globals import home_of, imported, is_library, is_rebound
-from .values import CONTAINERS, SCALARS
+from .origins import NameOrigins
+from .values import CONTAINERS, SCALARS, value_at
 
 _NO_STATE = (*SCALARS, tuple, frozenset, type, ModuleType, FunctionType, BuiltinFunctionType, MethodType)
 

@@ -62,7 +62,10 @@ class CodeEffects:
         executed: The statements that call `exec`, and those that bind the variables which they read.
         imports: The places of imported names. A relative module begins with its dots.
         aliases: What `name = a.b` has bound.
+        methods: The names of the methods that are called on a variable or on a new object.
         local: The variables of the function.
+        bound: The variables that are assigned.
+        returns: What it returns; None stands for a computed value.
         setups: The functions that are passed as `setup=`.
         functions: The effects of the functions that are defined here.
     """
@@ -75,23 +78,27 @@ class CodeEffects:
         self.executed: list[ast.stmt] = []
         self.imports: dict[str, SettingPlace] = {}
         self.aliases: dict[str, Chain] = {}
+        self.methods: set[str] = set()
         self.functions: list[CodeEffects] = []
-        self._bound: set[str] = set()
+        self.bound: set[str] = set()
+        self.returns: set[Chain | None] = set()
+        self._stands_for: dict[str, tuple[ast.Name, list[ast.expr]]] = {}
         self._binders: dict[str, ast.stmt] = {}
         self._global: set[str] = set()
         self._counted: set[str] = set()
         for statement in statements:
             for node in run_at_once(statement):
                 self._note_name(node)
+                self._note_through_alias(node)
                 self._note_change(node)
                 self._note_indirect_change(node, statement)
-        self.changes += [Chain(name) for name in sorted((self._global & self._bound) - self._counted)]
-        self.local = (self._bound | _parameters(arguments)) - self._global if arguments else set[str]()
+        self.changes += [Chain(name) for name in sorted((self._global & self.bound) - self._counted)]
+        self.local = (self.bound | _parameters(arguments)) - self._global if arguments else set[str]()
 
     def _note_name(self, node: ast.AST) -> None:
         match node:
             case ast.Name(name, ast.Store()):
-                self._bound.add(name)
+                self.bound.add(name)
             case ast.Global(names):
                 self._global.update(names)
             case ast.Import(aliases):
@@ -103,20 +110,39 @@ class CodeEffects:
                     self.imports[alias.asname or alias.name] = SettingPlace("." * level + (source or ""), (alias.name,))
             case ast.Assign([ast.Name(name)], value) if (chain := _chain(value)) and not chain.in_place:
                 self.aliases[name] = chain
+            case ast.Call(ast.Attribute(ast.Name() | ast.Call(), method)):
+                self.methods.add(method)
+            case ast.Return(ast.expr() as value):
+                self.returns.add(_chain(value))
             case ast.keyword("setup", value) if chain := _chain(value):
                 self.setups.append(chain)
             case ast.FunctionDef() | ast.AsyncFunctionDef():
                 self.functions.append(CodeEffects(node.body, node.args))
 
+    def _note_through_alias(self, node: ast.AST) -> None:
+        """A variable may stand for something else by now, as after `for each in (a, b): each.timeout = 5`."""
+        match node:
+            case ast.For(ast.Name(name) as target, ast.Tuple(values) | ast.List(values)):
+                self._stands_for[name] = target, values
+            case ast.Assign([ast.Name(name) as target], value):
+                self._stands_for[name] = target, [value]
+            case ast.Name(name, ast.Store()) if name in self._stands_for and self._stands_for[name][0] is not node:
+                del self._stands_for[name]
+            case ast.Attribute(ast.Name(name), attribute, ast.Store()) if name in self._stands_for:
+                chains = (_chain(ast.Attribute(owner, attribute, node.ctx)) for owner in self._stands_for[name][1])
+                self.changes += [chain for chain in chains if chain and not chain.in_place]
+
     def _note_indirect_change(self, node: ast.AST, statement: ast.stmt) -> None:
         match node:
-            case ast.Call(ast.Name("setattr"), [owner, ast.Constant(name), _]) if chain := _chain(owner):
+            case ast.Call(ast.Name("setattr") | ast.Attribute(attr="__setattr__"), [owner, ast.Constant(name), _]) if (
+                chain := _chain(owner)
+            ):
                 self.changes.append(chain._replace(path=(*chain.path, str(name))))
             case ast.Call(ast.Name("setattr"), [owner, _, _]) if chain := _chain(owner):
                 self.computed.append((chain, statement))
             case ast.Attribute(ast.Call(ast.Name("vars"), [owner]), "update") if chain := _chain(owner):
                 self.computed.append((chain, statement))
-            case ast.Call(ast.Name("exec")):
+            case ast.Call(ast.Name("exec")) | ast.Call(ast.Attribute(attr="run_line_magic"), [ast.Constant("time"), _]):
                 self.executed.append(statement)
                 self.executed += [self._binders[name.id] for name in name_nodes(node) if name.id in self._binders]
             case ast.Name(variable, ast.Store()):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable, Iterator
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -11,7 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from ...core.base.secrets import has_key_or_login, is_named_secret
-from ...core.runs.settings import PathStep
+from ...core.runs.settings import PathStep, SettingPlace
 
 MISSING: Any = object()
 MAX_PARTS = 2000  #: of a plain value; a larger one is data
@@ -46,6 +47,11 @@ def read(owner: Any, path: Iterable[PathStep]) -> Any:
         except Exception:  # a property may raise anything
             return MISSING
     return owner
+
+
+def value_at(place: SettingPlace) -> Any:
+    """Return the value at a place in this process, or `MISSING`. It imports nothing."""
+    return read(sys.modules.get(place.module, MISSING), place.path)
 
 
 def _read_step(owner: Any, step: PathStep) -> Any:

@@ -22,10 +22,11 @@ from ...core.dag.code.identity.reading import Reading
 from ...core.dag.code.own_code import THIS
 from ...core.runs.settings import AssignedSetting, SettingPlace, without_secret
 from ...pickling.pickler import Pickler
-from ...pickling.settings.assignments import Assignments, SettingAssignment, is_cached_result, value_at
+from ...pickling.settings.assignments import Assignments, SettingAssignment
 from ...pickling.settings.call_state import SETTER
 from ...pickling.settings.effects import CALLED, COMPUTED
-from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in
+from ...pickling.settings.origins import is_cached_result
+from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in, value_at
 from ...pickling.ship import own_modules, pack_value
 from .. import model_settings
 

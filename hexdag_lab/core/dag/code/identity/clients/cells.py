@@ -28,6 +28,7 @@ class PastCell(NamedTuple):
     text: str
     number: int
     file: str = ""
+    is_from_run_magic: bool = False
 
 
 def past_cells(names: dict[str, Any]) -> list[PastCell] | None:
@@ -96,4 +97,5 @@ def _cells_in(shell: Any, file: str, number: int) -> list[PastCell]:
     texts = ["".join(linecache.updatecache(file))]
     if file.endswith(".ipynb"):
         texts = ["".join(cell["source"]) for cell in json.loads(texts[0])["cells"] if cell["cell_type"] == "code"]
-    return [PastCell(shell.input_transformer_manager.transform_cell(text), number, file) for text in texts]
+    to_python = shell.input_transformer_manager.transform_cell
+    return [PastCell(to_python(text), number, file, is_from_run_magic=True) for text in texts]

@@ -163,6 +163,11 @@ class StatementHistory:
         has_effect = name in statement.reads or (isinstance(statement.tree, Function) and bool(statement.changes))
         return not has_effect and all(self._last_touched.get(read, -1) < earlier for read in statement.reads)
 
+    def _overrides_cells(self, statement: PastStatement) -> bool:
+        """What only `%run` has made travels by value, so that running the file again does not outdate a client."""
+        is_import = isinstance(statement.tree, ImportStatement)
+        return not is_import and not self._bindings.keys().isdisjoint(statement.binds | statement.changed_names)
+
     def _executed(self) -> Iterator[PastStatement]:
         file, line = _running_line(self.names)
         cells = past_cells(self.names)
@@ -176,6 +181,8 @@ class StatementHistory:
         for cell in cells:
             if cell.number in errors and not cell.file:
                 yield from _of_failed_cell(cell.text, cell.number, errors[cell.number])
+            elif cell.is_from_run_magic:
+                yield from filter(self._overrides_cells, _statements_before(cell.text, _ALL_LINES, True)[0])
             elif cell is running:
                 statements, self.running = _statements_before(cell.text, line, True)
                 yield from statements
