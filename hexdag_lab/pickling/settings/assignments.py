@@ -23,10 +23,9 @@ from typing import Any, ClassVar, NamedTuple
 
 from ...core.base.thread_frames import innermost_frames, stack_from
 from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.own_code import is_library_file
+from ...core.dag.code.own_code import THIS, is_library_file
 from ...core.runs.settings import SettingPlace
 from . import effects
-from .call_state import SETTER
 from .effects import CALLED, COMPUTED, Chain, CodeEffects
 from .library_globals import home_of, is_vendored
 from .origins import NameOrigins, absolute_place
@@ -78,6 +77,7 @@ _GivenPlace = tuple[str, SettingPlace] | None  #: a parameter, and the imported 
 
 # Who runs some code, if not the import of a module. The function's name follows `_SETUP`.
 _PROGRAM, _SETUP, _NOBODY = "__main__", "<setup>", "<nobody>"
+_WITHOUT_SETTINGS = (_PROGRAM, THIS, "os", "sys")  #: what is assigned on these travels in other ways
 
 
 class Assignments:
@@ -109,7 +109,8 @@ class Assignments:
     def _search_modules(self) -> None:
         """Most modules assign nothing, so they are searched again only after an import, a reload or a new variable."""
         sizes = [(name, id(vars(module).get("__spec__")), len(vars(module))) for name, module in self._own.items()]
-        state = len(sys.modules), sizes
+        specs = [vars(module).get("__spec__") for module in self._own.values()]  # so that their ids are not reused
+        state = len(sys.modules), sizes, specs
         last_state, names = Assignments._last_search
         with_findings = []
         for name in names if state == last_state else self._own:
@@ -165,17 +166,17 @@ class Assignments:
             self._note_change(chain, scope, runner)
         for chain in body.setups:
             self._follow(chain, scope, _SETUP)
-        for chain in body.calls:
-            self._note_setter(chain, scope, runner)
-            if runner != _NOBODY:
-                self._follow(chain, scope, runner, body.methods)
+        for chain in body.setters if runner != _PROGRAM else ():
+            self._note_setter(chain, scope)
+        for chain in body.calls if runner != _NOBODY else ():
+            self._follow(chain, scope, runner, body.methods)
         for text in _executed_texts(body, scope.names):
             if (text, runner) not in self._executed:
                 self._executed.add((text, runner))
                 executed = effects.of_text(text, runner == _PROGRAM)
                 self._search(executed, self._enter(executed, scope), runner)
         for function in body.functions:
-            if function.changes or function.functions or function.setups or any(map(_is_setter, function.calls)):
+            if function.changes or function.functions or function.setups or function.setters:
                 self._search(function, self._enter(function, scope), _NOBODY)
 
     def _note_change(self, chain: Chain, scope: _SettingsScope, runner: str) -> None:
@@ -196,10 +197,12 @@ class Assignments:
                     words.append(COMPUTED)
                 yield from (Chain(owner.root, (*owner.path, word)) for word in words)
 
-    def _note_setter(self, call: Chain, scope: _SettingsScope, runner: str) -> None:
+    def _note_setter(self, call: Chain, scope: _SettingsScope) -> None:
         """Note a call that a worker may make, and has to undo for the next run."""
-        place = self._place_of(call, scope) if runner != _PROGRAM and _is_setter(call) else None
-        if place is not None and place.path and place.module not in self._own and CALLED not in place.path:
+        place = self._place_of(call, scope)
+        if place is None or place.package in sys.stdlib_module_names:
+            return
+        if place.path and place.module not in self._own and CALLED not in place.path:
             self._setters.append(place)
             self._n_findings += 1
 
@@ -297,7 +300,7 @@ class Assignments:
 
     def _place_of(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
         place = self._locate(chain, scope)
-        return None if place is None or place.module == _PROGRAM else place
+        return None if place is None or place.package in _WITHOUT_SETTINGS else place
 
     def _locate(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
         """Like `_place_of`, but also for an object of the script or notebook, which may hold a library."""
@@ -354,11 +357,6 @@ def _may_assign(text: str) -> bool:
     """Rule out most modules of a large project without parsing them."""
     imported = re.findall(r"\w+", " ".join(re.findall(r"import (\([^)]*|.*)", text)))
     return not set(_ASSIGNS.findall(text)).isdisjoint(imported) or bool(_RUNS_ON_IMPORT.search(text))
-
-
-def _is_setter(call: Chain) -> bool:
-    name = call.path[-1] if call.path else call.root
-    return not call.in_place and SETTER.fullmatch(str(name)) is not None
 
 
 def _words_of(statement: ast.stmt, names: dict[str, Any]) -> list[str]:

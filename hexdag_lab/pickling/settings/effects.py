@@ -13,6 +13,7 @@ from typing import NamedTuple
 from ...core.dag.code.identity.clients.history import top_level_of
 from ...core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
 from ...core.runs.settings import PathStep, SettingPlace
+from .call_state import SETTER
 
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
 COMPUTED = "setattr"  #: the step of an attribute whose name the text does not tell
@@ -66,6 +67,7 @@ class CodeEffects:
         local: The variables of the function.
         bound: The variables that are assigned.
         returns: What it returns; None stands for a computed value.
+        setters: The calls with a name such as `set_unit`.
         setups: The functions that are passed as `setup=`.
         functions: The effects of the functions that are defined here.
     """
@@ -93,6 +95,7 @@ class CodeEffects:
                 self._note_change(node)
                 self._note_indirect_change(node, statement)
         self.changes += [Chain(name) for name in sorted((self._global & self.bound) - self._counted)]
+        self.setters = list(filter(_is_setter, self.calls))
         self.local = (self.bound | _parameters(arguments)) - self._global if arguments else set[str]()
 
     def _note_name(self, node: ast.AST) -> None:
@@ -165,6 +168,11 @@ class CodeEffects:
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
                     path = chain.path if chain.in_place else chain.path[:-1]
                     self.changes.append(Chain(chain.root, path, in_place=True))
+
+
+def _is_setter(call: Chain) -> bool:
+    name = call.path[-1] if call.path else call.root
+    return not call.in_place and SETTER.fullmatch(str(name)) is not None
 
 
 def _arguments_of(call: ast.Call) -> Iterator[tuple[int | str | None, Chain]]:

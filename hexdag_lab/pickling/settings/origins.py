@@ -123,6 +123,8 @@ def is_cached_result(place: SettingPlace) -> bool:
 
 
 def absolute_place(place: SettingPlace, names: dict[str, Any]) -> SettingPlace:
+    if not place.module.startswith("."):
+        return place
     with suppress(ImportError):  # a relative import that leads nowhere
         return place._replace(module=resolve_name(place.module, names.get("__package__")))
     return place
