@@ -163,7 +163,7 @@ class Queue(Run):
             in_reply_to: As in `Run.retry`.
 
         Returns:
-            The keys of these cases; for a node that is no stage, the proposal.
+            The keys of these cases; for a node that is not a stage, the proposal.
 
         Raises:
             Refused: If one of `items` has not failed.

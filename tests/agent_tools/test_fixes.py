@@ -22,7 +22,9 @@ ONLY_FOR_PEOPLE = (
     "core/dag/changeset.py::_target",
     "core/dag/followers.py",
     "core/dag/node.py::__getitem__",
+    "core/machine/proposals/call_ballots.py::why_not_editable",
     "core/machine/proposals/outcomes.py::judge",
+    "core/machine/queues/graph_rules.py::find_source",
     "core/machine/trials/trials.py::_barred_without_proposal",
     "core/votes/agent.py::key_of",
     "core/evidence/proposed_parts.py::_find",
@@ -32,13 +34,18 @@ ONLY_FOR_PEOPLE = (
     "lab/connection/blob_place.py",
     "lab/connection/service.py",
     "lab/drafts/",
+    "lab/dry_runs.py::check_same_kind",
     "lab/lab.py::__init__",
+    "lab/lab.py::_state_of_queue",
     "lab/lab.py::delete",
     "lab/lab.py::lab_of",
     "lab/lab.py::notify",
     "lab/lab.py::start",
     "lab/notebook/",
     "lab/pull/",
+    "lab/queues/adding.py",
+    "lab/queues/options.py::with_source",
+    "lab/queues/rating.py",
     "lab/reviewers.py",
     "lab/run.py::improve",
     "lab/study/study.py::_proposal_with_parts",
@@ -55,6 +62,7 @@ ONLY_FOR_PEOPLE = (
     "runtime/leader/commands.py::drained",
     "runtime/pools/",
     "runtime/process_ids.py",
+    "runtime/publish/results_shown.py::changed_actions",
     "runtime/publish/run_view.py::items_in",
     "runtime/publish/run_view.py::result",
     "runtime/publish/run_view.py::table",
@@ -159,6 +167,22 @@ def lab():
 
 def call(lab, tool, **arguments):
     return asyncio.run(tools.call(Toolbox(lab, "scout"), tool, arguments)).data
+
+
+def test_the_advice_on_a_stage_of_a_queue_works_with_tools(lab, tmp_path):
+    @hx.node(each="files")
+    def read(file):
+        return Path(file).read_text()
+
+    lab.add_agent(hx.Agent("chief", role="orchestrator"))
+    desk = lab.queue("desk", hx.Dag.of(read))
+    desk.add({"F1": str(tmp_path / "late")})
+    until(lambda: desk.cases["F1"].state == "failed")
+    assert FIXES["queue"] in str(call(lab, "rerun", node="read", reason="again"))
+    assert "F1" in str(call(lab, "node", node="read"))
+    (tmp_path / "late").write_text("here")
+    assert Toolbox(lab, "chief").retry("the file is there")["accepted"]
+    assert desk.wait(30)["read"] == {"F1": "here"}
 
 
 def test_a_failed_check_has_one_fix_for_python_and_one_for_tools(lab):

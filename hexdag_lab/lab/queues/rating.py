@@ -80,7 +80,7 @@ def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
     if name not in stages:
         known = f"Its tools with @hx.tool are: {_list_names(tools)}. Its stages are: {_list_names(stages)}"
         raise SchemaError(
-            f"expect names {name!r}, which is no tool and no stage of queue {case.run_state.run}. {known}"
+            f"expect names {name!r}, which is neither a tool nor a stage of queue {case.run_state.run}. {known}"
         )
     _check_fields(f"the result of {name}", wanted, _results_of(case, name))
     return "stage"

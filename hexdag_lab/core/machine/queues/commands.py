@@ -26,7 +26,7 @@ def why_unreachable(state: RunState, keys: Iterable[str] = ()) -> Refused | None
     if state.queue is None:
         return Refused(f"{state.run} is a run, not a queue", rule="queue", fix="make one with lab.queue(name, dag)")
     if state.resting:
-        return Refused(f"queue {state.run} has ended", rule="queue", fix="make another with lab.queue(name, dag)")
+        return Refused(f"queue {state.run} has ended", rule="run-over", fix="make another with lab.queue(name, dag)")
     for key in keys:
         if state.queue.case(key) is None:
             return Refused(f"queue {state.run} has no case {key!r}", rule="unknown-case", fix="see its .cases")
