@@ -103,10 +103,12 @@ def test_cases_are_rated_by_keys_and_corrected_without_code(lab, desk, pages):
         case = page.get_by_role("region", name="Case T1", exact=True)
         case.get_by_role("button", name="Strike out").click()
         expect(case).to_contain_text("Should not have happened")
+        expect(case.get_by_label("Note", exact=True)).to_be_focused()  # the answer may follow the new page
         case.get_by_label("Result of triage").get_by_role("button", name="Correct").click()
         case.get_by_label("amount").fill("0")
         page.keyboard.press("Enter")
         expect(case.get_by_role("button", name="Change this rating")).to_have_count(2)
+        expect(case.get_by_label("Note", exact=True)).to_be_focused()
         page.keyboard.type("used for months")
         case.get_by_role("button", name="Close").click()
         expect(page.locator(".item-grid tbody tr")).to_contain_text(
