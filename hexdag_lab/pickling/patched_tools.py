@@ -10,11 +10,13 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from itertools import islice
+from logging import Logger
 from traceback import walk_stack
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from ..core.dag.code.identity.live_objects import is_live
 from ..core.dag.code.own_code import is_own, package_of
 
 MAX_PARTS = 20_000  #: values of one module that are searched, the nearest first
@@ -105,7 +107,7 @@ def _inner_values(value: Any, module: str) -> list[Any]:
         return list(value.__closure__ or ())
     if kind is CellType:
         return gc.get_referents(value)  # `cell_contents` would raise for an empty one
-    if issubclass(kind, ModuleType):
+    if issubclass(kind, ModuleType | Logger) or is_live(value):  # these belong to the whole process
         return []
     try:
         return list(object.__getattribute__(value, "__dict__").values())

@@ -738,7 +738,8 @@ def _refuse_patched_tool(files: Mapping[str, module_files.ModuleFile], imported:
         raise _LostMark(
             f"the tool {tool.name} was marked and then put into the module {tool.module}. A worker imports that "
             "module afresh, so the plain function would run there, without a record or a vote; mark or import the "
-            "tool in that module's own file, or mark and assign it inside the node"
+            "tool in that module's own file, or mark and assign it inside the node. In a notebook, then restart the "
+            "kernel, because the module keeps the tool until then"
         )
 
 

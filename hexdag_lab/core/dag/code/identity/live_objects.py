@@ -14,8 +14,8 @@ _LIVE = {
     THIS: {"Connection", "Feed", "Lab", "Run", "Study"},
     "asyncio": {"AbstractEventLoop"},
     "distributed": {"Client", "Cluster", "Server"},
-    "IPython": {"InteractiveShell"},
-    "ipykernel": {"Kernel"},
+    "IPython": {"DisplayHook", "EventManager", "HistoryManager", "InteractiveShell"},
+    "ipykernel": {"IOPubThread", "Kernel", "OutStream"},  # each thread, log handler and progress bar holds a stream
 }
 
 

@@ -44,10 +44,10 @@ def needs_rebuilding(value: Any, reading: Reading, has_recipe: Callable[[Any], b
 
 
 def _is_open(part: Any) -> bool:
-    if is_live(part):
-        return not has_base(part, "AbstractEventLoop")
     if any(part is stream for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__)):
         return False
+    if is_live(part):
+        return not has_base(part, "AbstractEventLoop")
     return any(_OPEN.fullmatch(base.__name__) for base in type(part).__mro__)
 
 
