@@ -136,3 +136,29 @@ def test_the_diff_of_an_edited_prompt_leaves_its_agent_alone(lab, file):
         (proposal,) = lab.queue("refunds", graph_in(file)).inbox()
         assert "Be brief." in proposal.diff
         assert "# changed" not in proposal.diff
+
+
+@pytest.fixture
+def decorated_desk(lab, file, monkeypatch):
+    tool = "\nROWS = list(range(50_000))\n@agent.tool_plain\ndef count() -> int:\n    return len(ROWS)\n"
+    code = DESKS["refunds"].code.replace("instructions=PROMPT)", f"instructions=PROMPT){tool}")
+    monkeypatch.setitem(DESKS, "decorated", DESKS["refunds"]._replace(code=code))
+    with rated_desk(lab, "decorated", file) as desk:
+        yield desk
+
+
+def removed_lines(diff):
+    return [line for line in diff.splitlines() if line.startswith("-") and not line.startswith("---")]
+
+
+def test_the_diff_of_a_coachs_prompt_leaves_the_agents_tools_alone(decorated_desk):
+    proposal = ask_for_fix(decorated_desk)
+    assert removed_lines(proposal.diff) == ['-PROMPT = "You run a support desk. Refund broken goods."']
+    assert "# changed" not in proposal.to_markdown()
+
+
+def test_a_hidden_change_of_an_agent_is_no_edit_of_its_last_line(lab, file, decorated_desk):
+    file.write_text(file.read_text("utf-8").replace("range(50_000)", "range(1, 50_001)"), "utf-8")
+    (proposal,) = lab.queue("decorated", graph_in(file)).inbox()
+    assert "\n+# changed: a value that agent holds or uses\n" in proposal.diff
+    assert not removed_lines(proposal.diff)

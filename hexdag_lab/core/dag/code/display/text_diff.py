@@ -197,7 +197,7 @@ class Differ:
             changed = changed_names(old.spec.code, new.spec.code)
             comment = _comment_on_invisible_change(old.spec, new.spec, changed, same_text=is_same_text)
             new_call = "\n".join(filter(None, [comment, *self._changed_secrets(old.spec, new.spec), new_call]))
-            explained = _clients_with_shown_edit(before, after) if self._by_owner else set()
+            explained = _clients_with_shown_edit(before, after)
             hidden = [used for used in changed if used.rpartition(".")[2] not in explained]
             after = {place: _marked(part, before.get(place), hidden) for place, part in after.items()}
         if old_source is not None:
@@ -410,6 +410,7 @@ def _lines_not_in(lines: list[str], others: list[str]) -> str:
 def _clients_with_shown_edit(before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> set[str]:
     """The diff shows why these have changed, as it does for an agent with a new prompt."""
     edited = {part.place for at, part in after.items() if at in before and part.text != before[at].text}
+    edited |= {part.place for part in after.values() if part.origin in edited}
     return {part.name for part in after.values() if is_client(part) and edited.intersection(part.uses)}
 
 
@@ -419,7 +420,13 @@ def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> 
     `changed` are the names whose digests differ, some with their module in front."""
     text_hides_change = old is not None and new.lacks and new.text == old.text
     has_changed = any(name.rpartition(".")[2] == new.name for name in changed)
-    return new._replace(text=f"{new.text}  # changed") if text_hides_change and has_changed else new
+    if not (text_hides_change and has_changed):
+        return new
+    if "\n" not in new.text:
+        return new._replace(text=f"{new.text}  # changed")
+    # At the end of the last line, the comment would look like an edit of that line.
+    margin = "# " if is_client(new) else ""  # its statements are stored as a comment
+    return new._replace(text=f"{new.text}\n{margin}# changed: a value that {new.name} holds or uses")
 
 
 def _comment_on_invisible_change(old: NodeSpec, new: NodeSpec, changed: Iterable[str], *, same_text: bool) -> str:
