@@ -6,7 +6,7 @@ import sys
 import threading
 from itertools import pairwise
 from pathlib import PurePath
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
@@ -16,6 +16,18 @@ def current_shell() -> InteractiveShell | None:
     """Return this process's IPython shell, if it has one. IPython is not imported for this."""
     ipython = sys.modules.get("IPython")
     return ipython.get_ipython() if ipython is not None else None
+
+
+def run_variable(run_id: str) -> str:
+    """Return what the user can type to get a run: the notebook's variable for it, or else a call."""
+    shell = current_shell()
+    variables: dict[str, Any] = {} if shell is None else dict(shell.user_ns)
+    for name, value in variables.items():
+        # Only the type is asked, since the user's own objects may do anything for an attribute.
+        is_run = any("run_stale" in vars(base) for base in type(value).__mro__)
+        if is_run and not name.startswith("_") and getattr(value, "id", None) == run_id:
+            return name
+    return f"lab.attach({run_id!r})"
 
 
 def deleted_cells(shell: InteractiveShell) -> list[str]:

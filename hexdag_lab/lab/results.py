@@ -28,6 +28,7 @@ from ..runtime.artifacts.results import READ_TIMEOUT
 from ..runtime.publish.results_shown import missing_metric
 from ..runtime.publish.run_view import RunView
 from .connection.connection import Connection
+from .kernel import run_variable
 from .lazy_results import LazyResults, Unread
 from .spending import SpendingAnswers
 from .tracebacks import caused_by
@@ -212,7 +213,8 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     why = "; ".join(
         dict.fromkeys(causes[root] if old == [root] else f"{root}: {causes[root]}" for root in roots[:_NAMED])
     )
-    fix = "" if view.behind.keys() >= set(roots) else ". run.run_stale() reruns the outdated nodes"
+    run = run_variable(view.state.run)
+    fix = "" if view.behind.keys() >= set(roots) else f". {run}.run_stale() reruns the outdated nodes"
     _insist(StaleWarning(safe(f"{listed(old)} {'is' if len(old) == 1 else 'are'} outdated ({why}){fix}")))
 
 

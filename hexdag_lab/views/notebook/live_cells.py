@@ -15,7 +15,7 @@ from ...core.dag.node import SOURCE, NodeSpec
 from ...core.machine.explain.dry_runs import USE_A_DRY_RUN
 from ...core.machine.model_calls.estimates import one_pass
 from ...core.runs.model_calls import dollars
-from ...lab.kernel import in_kernel
+from ...lab.kernel import in_kernel, run_variable
 from ...lab.notebook.live_graph import LiveGraph, edit_status
 from ...lab.proposal import ProposalHandle
 from ...lab.results import listed
@@ -29,6 +29,7 @@ class LiveCells:
 
     def __init__(self, graph: LiveGraph) -> None:
         self._graph, self._told = graph, set[str]()
+        self._run = run_variable(graph.run_id)
         self._displays: NodeDisplays = NodeDisplays(graph)
         if isinstance(graph.screen, LiveCells):
             self._displays.take_over(graph.screen._displays)
@@ -36,6 +37,9 @@ class LiveCells:
         graph.on_sync, graph.on_cell, graph.on_stop = self._synced, self._displays.cell_ended, self._displays.stop
 
     def _synced(self) -> None:
+        run = run_variable(self._graph.run_id)
+        self._told |= {line.replace(f"{self._run}.", f"{run}.") for line in self._told}  # a new variable is no news
+        self._run = run
         view = self._graph.view
         remarks, marks, held = list(dict.fromkeys(self._remarks(view))), self._marks(view), self._graph.sync.held
         new = [line for line in remarks if line not in self._told]
@@ -45,9 +49,9 @@ class LiveCells:
         fresh = [line for line, nodes in marks.items() if line not in self._told and held.keys().isdisjoint(nodes)]
         if held:
             what = ", ".join(f"{name} ({why})" for name, why in held.items())
-            fresh.append(f"changed, but not rerun automatically: {what}; run.run_stale() reruns it")
+            fresh.append(f"changed, but not rerun automatically: {what}; {self._run}.run_stale() reruns it")
             if seconds := self._graph.sync.seconds:
-                fresh[-1] += f", and run.follow(repeat={60 * (int(seconds) // 30 + 1)}) makes that automatic"
+                fresh[-1] += f", and {self._run}.follow(repeat={60 * (int(seconds) // 30 + 1)}) makes that automatic"
         if fresh and any(name in view.state.steps.actors for name in (*held, *view.outdated)):
             fresh.append(USE_A_DRY_RUN)
         if new or fresh:
@@ -67,7 +71,7 @@ class LiveCells:
                 by_function.setdefault(code.name, []).append(name)
         self._offered = {(name, code.digest) for name, code in reloadable.items()}
         for function, names in by_function.items():
-            fix = f"run.reload({function}, rerun=True) runs the new code"
+            fix = f"{self._run}.reload({function}, rerun=True) runs the new code"
             print(safe(f"the run still has the old {function} in {listed(names)}; {fix}"))
             if in_kernel():
                 self._offer(
@@ -94,7 +98,7 @@ class LiveCells:
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
-            yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
+            yield f"no cell defines {name}; it stays in the graph, and {self._run}.remove({name!r}) removes it"
         for name, spec in sorted(view.dag.nodes.items()):
             if name in sync.proposed and name not in self._displays.offers.nodes(view.state):
                 yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
@@ -104,13 +108,14 @@ class LiveCells:
             node = defined[name].spec.code.name if name in defined else name
             if name in view.dag:
                 yield (
-                    f"{name} uses the approved version, not the one in its cell: print(run.source({name!r})) shows it, "
-                    f"run.reload({node}) switches to the cell"
+                    f"{name} uses the approved version, not the one in its cell: "
+                    f"print({self._run}.source({name!r})) shows it, {self._run}.reload({node}) switches to the cell"
                 )
                 if not self._displays.shows_offer(name):
                     yield from (str(one.data["text/plain"]) for one in self._displays.offers.of(view.state, name))
             else:
-                yield f"{name} was removed from the graph; run.propose(run.dag.add_node({name})) brings it back"
+                call = f"{self._run}.propose({self._run}.dag.add_node({name}))"
+                yield f"{name} was removed from the graph; {call} brings it back"
 
     def _is_template(self, name: str) -> bool:
         """Whether a node only serves to make others, as with `sweep`."""
@@ -127,7 +132,7 @@ class LiveCells:
         for why, names in by_cause.items():
             old = sorted({*names, *view.dag.below(*names)}, key=lambda name: (view.dag.level(name), name))
             them = "it" if len(old) == 1 else "them"
-            marks[f"outdated: {listed(old)} ({why}); run.run_stale() runs {them} again"] = old
+            marks[f"outdated: {listed(old)} ({why}); {self._run}.run_stale() runs {them} again"] = old
         return marks
 
     def _offer(self, view: RunView, nodes: Iterable[str], propose: Callable[[], ProposalHandle], label: str) -> None:

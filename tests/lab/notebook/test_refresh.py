@@ -39,6 +39,14 @@ def test_a_changed_constant_marks_all_below_and_says_so_once(rated):
     assert rated.attempts() == {"scaled": 1, "report": 1, "chart": 1}
 
 
+def test_advice_names_the_variable_that_the_notebook_has(rated):
+    rated.cell("draft = run; del run")
+    assert "; draft.run_stale() runs them again" in rated.cell("RATE = 5")
+    assert ". draft.run_stale() reruns" in rated.read("draft.results()")[1]
+    assert "runs them again" not in rated.cell("runs = [draft]; del draft")
+    assert f". lab.attach({rated.get('runs[0].id')!r}).run_stale()" in rated.read("runs[0].results()")[1]
+
+
 @pytest.mark.parametrize("read", ["run.wait(20)", "run.result('report')", "run.results()", "run.table()"])
 def test_each_way_to_read_an_outdated_value_warns_with_cause_and_fix(rated, read):
     assert rated.read(read)[1] == ""
