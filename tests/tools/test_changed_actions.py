@@ -101,6 +101,14 @@ def test_other_words_are_counted_apart_and_shown_whole_as_text(lab):
         assert ItemTable(items, {"node": "solve", "only": only}).matching() == positions
 
 
+def test_new_and_removed_items_are_counted_apart(lab):
+    run = lab.start(hx.Dag.of(hx.NodeSpec("triage", lambda keys="ab": dict.fromkeys(keys, 5)), solve), dry_run=True)
+    run.wait(30)
+    edit(run, "triage", keys="bcd")
+    assert "solve: 0 of 1 act differently, 2 new items, 1 removed item" in str(run.compare(1, 2))
+    assert rows(run.compare(1, 2)) == [("c", "added"), ("d", "added"), ("a", "dropped")]
+
+
 def test_a_failed_item_is_neither_unchanged_nor_dropped(lab):
     run = desk(lab)
     edit(run, "solve", fails=40)

@@ -31,6 +31,7 @@ class ComparedItem(NamedTuple):
     key: Any
     changes: tuple[ActionChange, ...] = ()
     why_not_compared: str = ""
+    is_new: bool = False
 
     @property
     def acts_differently(self) -> bool:
@@ -72,7 +73,7 @@ class ActionChanges:
 
     @cached_property
     def items(self) -> list[ComparedItem]:
-        return [self._compare(old, new) for old, new in self._pairs]
+        return [self._compare(old, new)._replace(is_new=old.position is None) for old, new in self._pairs]
 
     def _compare(self, old: ItemActions, new: ItemActions) -> ComparedItem:
         for item, side in ((new, self.after), (old, self.before)):
@@ -103,14 +104,13 @@ class ActionChanges:
 
     @property
     def headline(self) -> str:
-        """The answer: "4 of 30 act differently". It counts only the items that were compared."""
+        """The answer: "4 of 30 act differently". It counts the compared items, and new or removed ones apart."""
         compared = [item for item in self.items if item.acts_differently or not item.why_not_compared]
-        differing = sum(item.acts_differently for item in compared)
         if self.not_compared and not compared:
             return "actions not compared"
         if self.is_map:
-            return f"{differing:,} of {len(compared):,} act differently"
-        if differing:
+            return _count_items(compared)
+        if any(item.acts_differently for item in compared):
             return "acts differently"
         return "its actions differ only in text" if self.rows else "acts as before"
 
@@ -171,6 +171,18 @@ class ActionChanges:
             "changes": [{"item": named(key), **change._asdict()} for key, change in self.rows],
             "not_compared": [{"item": named(key), "why": why} for key, why in self.not_compared.items()],
         }
+
+
+def _count_items(items: list[ComparedItem]) -> str:
+    shared = [item for item in items if not item.is_new and item.position is not None]
+    parts = []
+    if shared or not items:
+        parts.append(f"{sum(item.acts_differently for item in shared):,} of {len(shared):,} act differently")
+    if new := sum(item.is_new and item.position is not None for item in items):
+        parts.append(counted(new, "new item"))
+    if removed := sum(item.position is None for item in items):
+        parts.append(counted(removed, "removed item"))
+    return ", ".join(parts)
 
 
 def _pair_items(

@@ -40,6 +40,7 @@ FIGURES = ("actions", "tools", "calls", "cost")
 #: Values of `only`, with their labels.
 ACTION_FILTERS = {
     "acts-differently": "Act differently",
+    "new": "New",
     "only-text": "Only text differs",
     "not-compared": "Not compared",
 }
@@ -116,6 +117,8 @@ class ItemTable:
             return ""
         if item.why_not_compared:
             return "not-compared"
+        if item.is_new:
+            return "new"
         if item.acts_differently:
             return "acts-differently"
         return "only-text" if item.changes else ""
