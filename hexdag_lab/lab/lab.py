@@ -93,7 +93,7 @@ from .question import QuestionHandle
 from .queue import Queue
 from .queues.cell import CellStatus, describe_version, propose_edits
 from .queues.checks import set_tests, ship_tests
-from .queues.options import check_is_queue, checked_terms, warn_of_real_followers, with_source
+from .queues.options import check_is_queue, checked_terms, describe_budget, warn_of_real_followers, with_source
 from .queues.refusals import warn_of_holds
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
@@ -520,8 +520,12 @@ class Lab:
         return True
 
     def _open_queue(self, name: str, terms: QueueTerms, options: dict[str, Any]) -> None:
-        if terms != queue_of(self.attach(name).state).terms:
+        before = self.attach(name).state
+        if terms != queue_of(before).terms:
             self._connection.command(name, ms.SetQueueTerms(time.time(), self.owner.id, terms))
+            after = self._connection.feed(name).state
+            if after.budget != before.budget:
+                print(safe(describe_budget(after)), file=sys.stdout if in_kernel() else sys.stderr)
         for remark in apply_options(self._connection, name, options):
             warnings.warn(remark, stacklevel=3)
 

@@ -136,6 +136,16 @@ def test_an_edit_lowers_the_budget_of_each_day_and_an_old_cell_undoes_no_increas
 
 
 @pytest.mark.usefixtures("next_day")
+def test_a_lower_budget_is_announced_once_and_keeps_what_was_approved_for_today(lab, model, capsys):
+    chats(lab, model, 5).raise_budget(cost=2).wait(PATIENCE)
+    desk = chats(lab, model, 1)
+    assert (desk.budget, desk.state.day.cost) == (3, 1)
+    assert "is now $1.00 a day. It keeps the extra $2.00" in capsys.readouterr().err
+    assert chats(lab, model, 1).budget == 3
+    assert "budget" not in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("next_day")
 def test_a_budget_below_what_was_spent_pauses_the_queue(lab, model):
     for key, cost in (("a", 1), ("b", PRICE)):
         desk = chats(lab, model, cost)

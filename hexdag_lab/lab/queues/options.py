@@ -12,6 +12,8 @@ from ...core.dag.dag import Dag
 from ...core.dag.followers import followers
 from ...core.dag.node import NodeRef, name_of
 from ...core.dag.options import Amount, exact
+from ...core.machine.budget.case_costs import granted_today
+from ...core.machine.budget.limits import describe_amount
 from ...core.machine.queues.graph_rules import find_source, graph_problem
 from ...core.machine.state import RunState
 from ...core.runs.budget import Budget
@@ -65,6 +67,16 @@ def checked_terms(
         terms = replace(terms, budget=budget if isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")))
     hosts = terms.allow if allow is None else hosts_in(allow)
     return replace(terms, every=every, allow=hosts, concurrency=concurrency or terms.concurrency)
+
+
+def describe_budget(state: RunState) -> str:
+    limits = state.budget or Budget()
+    if state.day is not None:
+        limits = replace(limits, cost=state.day.cost)
+    text = f"The budget of queue {state.run} is now {describe_amount(state, limits)}."
+    if granted := granted_today(state):
+        text += f" It keeps the extra {describe_amount(state, Budget(cost=granted))} that was approved for today."
+    return text
 
 
 def with_source(dag: Dag, inputs: Mapping[str, Any], source: str) -> dict[str, Any]:

@@ -89,9 +89,16 @@ def lower_limits(state: RunState, old: Budget | None, new: Budget | None) -> Run
     cost = limits.cost if day is None else day.cost
     is_edited = (new.cost, new.per) != (old.cost, old.per)
     if is_edited and new.per == limits.per and new.cost is not None and cost is not None and new.cost < cost:
-        limits = replace(limits, cost=new.cost)
+        limits = replace(limits, cost=new.cost + granted_today(state))
         day = None if day is None else day._replace(cost=new.cost)
     return state._replace(budget=limits, day=day)
+
+
+def granted_today(state: RunState) -> Fraction:
+    """Return what was approved for today only, on top of a daily budget."""
+    if state.day is None or state.budget is None or state.budget.cost is None:
+        return FREE
+    return state.budget.cost - state.day.cost
 
 
 def lacks_money_to_begin(state: RunState) -> bool:
