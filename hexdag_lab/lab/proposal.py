@@ -250,10 +250,13 @@ class ProposalHandle(ProposalView):
         self._command(ms.TryOut(time.time(), self._id, who, via, seen, sample and plan is None, plan=plan))
         return TrialHandle(self._connection, self._run_id, self._id)
 
-    def estimate_test(self, cases: int = DEFAULT_CASES) -> CasesOffer:
-        """Return how many cases `test` would run, about what that costs, and which tools would really run."""
+    def estimate_test(
+        self, cases: int = DEFAULT_CASES, *, budget: float | None = None, by: Agent | str | None = None
+    ) -> CasesOffer:
+        """Return the size and the price of `test`, whether the money is enough, and which tools really run."""
         state = self._state
-        return offer_test(state, self._id, check_cases(state, cases))
+        who = name_of(by or self._connection.owner)
+        return offer_test(state, self._id, check_cases(state, cases), by=who, budget=Budget(cost=budget).cost)
 
     def test(
         self,
@@ -271,7 +274,8 @@ class ProposalHandle(ProposalView):
 
         Args:
             cases: How many done cases to draw at random, besides all rated ones.
-            budget: The most that it may cost, in dollars. Tests are paid on top of the queue's budget.
+            budget: The most that it may cost, in dollars, on top of the queue's budget. If `by` can raise that budget
+                without a vote, this may be more than it leaves for tests.
             by: The queue's owner, or a person whose vote would be enough. Defaults to the lab's owner.
             via: Where the request was made, for the audit.
             seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.
@@ -284,7 +288,7 @@ class ProposalHandle(ProposalView):
             AlreadyDecided: If the proposal is not open.
             Refused: If it is no change of a queue, or the queue has no done case.
         """
-        warning = self.estimate_test(cases).warning
+        warning = self.estimate_test(cases, budget=budget, by=by).warning
         if warning and not seen:  # a card has shown it, and it would land in an unrelated cell
             warn_user(warning, UserWarning)
         who = name_of(by or self._connection.owner)

@@ -58,7 +58,7 @@ def add(commands: Commands) -> None:
     )
     test = commands.add("test", _test, "test a queue's proposal on past cases, in a dry run", "proposal")
     test.add_argument("--cases", type=int, default=DEFAULT_CASES, help="besides the rated ones; default: %(default)s")
-    test.add_argument("--budget", type=float, metavar="DOLLARS", help="the most that the test may cost")
+    test.add_argument("--budget", type=float, metavar="DOLLARS", help="fund the test with up to this much")
     test.add_argument("--estimate", action="store_true", help="only print its size and its price")
     test.add_argument("--show", metavar="KEY", help="only print this case of its last test, on both sides")
     test.add_argument("--yes", action="store_true", help="start although tools without @hx.tool would really run")
@@ -169,7 +169,7 @@ def _test(options: argparse.Namespace) -> None:
         if options.show is not None:
             print(*compared_lines(lab.open_run(run_of(proposal.id)).view, proposal.id, options.show), sep="\n")
             return
-        offer = proposal.estimate_test(options.cases)
+        offer = proposal.estimate_test(options.cases, budget=options.budget, by=options.by)
         print(offer.text, flush=True)
         if options.estimate:
             return

@@ -74,16 +74,18 @@ def offers_for(state: RunState, id_: str, viewer: str) -> list[OfferData]:
 
     def button(text: str, cases: int, offer: CasesOffer) -> OfferData:
         price = f", about {dollars(offer.price)}" if offer.price else ""
+        if offer.shortfall:
+            price += " (over budget)"
         return {"label": text + price, "cases": cases, "warning": offer.warning, "why_not": why_not}
 
     if test is None or why_outdated(state, test):
-        first = offer_test(state, id_)
+        first = offer_test(state, id_, by=viewer)
         if count := first.rated + first.drawn:
             return [button(f"Test on {counted(count, 'past case')}", DEFAULT_CASES, first)]
         return [{"label": "Test", "cases": 0, "warning": "", "why_not": "No case is done yet."}]
     drawn = sum(key not in queue_of(state).ratings for key in test.cases)
-    missing = offer_test(state, id_, 0)
-    more = offer_test(state, id_, drawn + MORE_CASES)
+    missing = offer_test(state, id_, 0, by=viewer)
+    more = offer_test(state, id_, drawn + MORE_CASES, by=viewer)
     offers = []
     if count := missing.rated + missing.drawn:
         offers.append(button(f"Test {counted(count, 'unchecked or newly rated case')}", 0, missing))

@@ -230,7 +230,7 @@ class _StartTest(_JsonHandler):
         """Test a queue's proposal on past cases; its card gets the result. `"estimate": true` starts nothing.
 
         takes   `proposal`, `cases`, `seen`, `estimate`
-        gives   `rated`, `drawn`, `price`, `unmarked`, `note`"""
+        gives   `rated`, `drawn`, `price`, `unmarked`, `note`, `shortfall`"""
         try:
             asked = {"cases": DEFAULT_CASES, "seen": "", "estimate": False, **json.loads(self.body)}
             types = {name: type(value) for name, value in asked.items()}
@@ -247,7 +247,7 @@ class _StartTest(_JsonHandler):
 
     def _start(self, proposal: str, cases: int, seen: str, estimate: bool) -> dict[str, Any]:
         handle = self.lab.proposal(proposal)
-        offer = handle.estimate_test(cases)
+        offer = handle.estimate_test(cases, by=self.agent)
         if not estimate:
             handle.test(cases, by=self.agent, via=VIA, seen=seen)
         return offer._asdict()

@@ -32,7 +32,7 @@ def _start_test(state: RunState, e: ev.CaseTestStarted) -> RunState:
         looks = (old.earlier_looks + 1 for old in tests.recent if old.version == state.version)
         test = test._replace(earlier_looks=max(looks, default=0))
     cases = test.cases.updated({key: PastCase(key, role, criteria) for key, role, criteria in e.chosen})
-    test = test._replace(by=e.by, cases=cases, limit=test.paid + e.limit, is_running=True, why="")
+    test = test._replace(by=e.by, cases=cases, limit=test.paid + e.limit, budget=e.budget, is_running=True, why="")
 
     recent = [*(old for old in tests.recent if old.number != test.number), test]
     needed = (old for old in recent[:-MAX_KEPT] if _is_needed(state, old))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...evidence.case_rule import runs_needed
+from ...evidence.case_rule import MAX_RUNS, runs_needed
 from ...runs.attempt import Task
 from ...runs.case_runs import CaseRun, CaseSide
 from ...runs.cases import KILLS_WORKERS, WALKER
@@ -27,6 +27,7 @@ from ..step import Step
 from ..steps.record import StepRecord
 from ..trials.record import WHOLE_PROPOSAL
 from ..trials.trials import state_if_applied
+from .money import money_left
 from .results import why_outdated
 from .state import PastCase, PastCaseTest, StoredRun
 
@@ -76,7 +77,7 @@ def _advance(step: Step, proposal: str) -> None:
             step.emit(ev.CaseTested, test=proposal, key=case.key, side=side, stored=stored)
     if step.state.case_tests.latest(proposal) is not test:  # those runs may have settled a case, or call for more
         return _advance(step, proposal)
-    if not (needed := list(_needed_runs(test))):
+    if not (needed := list(_affordable_runs(step.state, test))):
         return end_test(step, proposal)
     if any(step.state.nodes[name].state not in SETTLED for name in graph_of(step.state).needed):
         return None  # the stages need a shared node that the queue is still computing
@@ -100,6 +101,21 @@ def _needed_runs(test: PastCaseTest) -> Iterator[tuple[PastCase, CaseSide]]:
     for case in sorted(test.cases.values(), key=lambda case: case.role not in ("bad", "good")):
         if sides := runs_needed(case.to_comparison()):
             yield case, sides[0]
+
+
+def _affordable_runs(state: RunState, test: PastCaseTest) -> Iterator[tuple[PastCase, CaseSide]]:
+    """Half a case says nothing. So the first case goes on, and others only if all their runs can be paid too."""
+    queue = queue_of(state)
+    left, _ = money_left(state, test)
+    left -= queue.max_reserved  # even the last call needs room for its longest answer
+    for position, (case, side) in enumerate(_needed_runs(test)):
+        runs = (*case.current, *case.proposed)
+        recorded = queue.case(case.key)
+        price = max([FREE if recorded is None else recorded.cost, *(stored.run.paid for stored in runs)])
+        left -= (2 * MAX_RUNS - len(runs)) * price
+        if position and price and left < 0:
+            return
+        yield case, side
 
 
 def _without_running(state: RunState, case: PastCase, side: CaseSide) -> StoredRun | None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from fractions import Fraction
 
 from ...base.frozen import FrozenDict
 from ...runs.cases import WALKER
@@ -13,10 +12,9 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..model_calls.amounts import amount_of
-from ..state import RunState
 from ..step import Step
 from .jobs import end_job, end_test
-from .results import paid_for_tests
+from .money import money_left
 from .state import CaseJob, PastCaseTest
 
 ENDED = CallGrant("refuse", why="its test has ended")
@@ -94,21 +92,10 @@ def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
         return CallGrant("send")
     jobs = filter(None, (other.job for other in step.state.case_tests.recent))
     held = sum(money for job in jobs for id_, money in job.reserved.items() if id_ != intent.id)
-    left, limit = _money_left(step.state, test)
+    left, limit = money_left(step.state, test)
     if amount and amount > left:
         return CallGrant("refuse", why=f"no money is left: a call may cost {dollars(amount)}, which is over {limit}")
     if amount and amount + held > left:
         return CallGrant("wait")  # calls under way usually cost less than they have reserved
     step.emit(ev.CaseTestCharged, test=test.proposal, reserved=FrozenDict({intent.id: amount}))
     return CallGrant("send")
-
-
-def _money_left(state: RunState, test: PastCaseTest) -> tuple[Fraction, str]:
-    """Tests are paid on top of the budget: as much again as a daily one, or as much as is left of a fixed one."""
-    own = test.limit - test.paid, f"the test's limit of {dollars(test.limit)}; test again with a higher budget="
-    if state.budget is None or state.budget.cost is None:
-        return own
-    left = state.budget.cost - paid_for_tests(state)
-    if state.day is None:
-        left -= state.paid
-    return min(own, (left, "what the queue's budget leaves for tests; raise the budget, and test again"))

@@ -43,7 +43,8 @@ def start_test(step: Step, m: ms.TryOut) -> None:
         return step.reply(Refused(text, rule="nothing-to-try", fix="test it when some cases are done, with cases=30"))
     wanted = ((key, role, criteria_of(state, key)) for key, role in roles.items())
     chosen = tuple((key, role, criteria) for key, role, criteria in wanted if _has_to_run(test, key, criteria))
-    if not chosen:
+    has_new_budget = test is not None and test.is_running and m.budget not in (None, test.budget)
+    if not chosen and not has_new_budget:
         return step.reply(True)
     if test is not None and test.job is not None and any(key in test.job.keys for key, _, _ in chosen):
         end_job(step, m.proposal)  # it would grade these cases by the old criteria

@@ -93,6 +93,7 @@ class PastCaseTest(NamedTuple):
         limit: The upper limit of `paid`.
         shared: The results of the shared nodes that the proposal changes; None for one that was skipped.
         why: Why it has ended early.
+        budget: The one that `by` has given it, if any.
     """
 
     number: int
@@ -108,6 +109,7 @@ class PastCaseTest(NamedTuple):
     job: CaseJob | None = None
     is_running: bool = True
     why: str = ""
+    budget: Fraction | None = None
 
 
 class PastCaseTests(NamedTuple):

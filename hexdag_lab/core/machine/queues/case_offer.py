@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+from math import ceil
 from typing import NamedTuple
 
 from ...base.safe_text import safe_line
 from ...base.wording import counted, dollars, first_few
 from ...evidence.case_rule import MAX_RUNS
+from ..case_tests.money import allowance, may_fund
 from ..case_tests.start import cases_to_run
 from ..state import RunState
 from ..steps.unmarked_tools import MAX_NAMED
 from .table import graph_of, queue_of
 
 DEFAULT_CASES = 30
+MARGIN = 2  #: times the price, in an advised budget, since cases that vary run again
 
 
 class CasesOffer(NamedTuple):
@@ -25,6 +29,7 @@ class CasesOffer(NamedTuple):
             make a test cheaper. It costs more with a more expensive model, or if cases vary.
         unmarked: The tools without `@hx.tool` that the queue's agents have used. They really run.
         note: Says that the price comes on top of the queue's budget; empty if the queue has none.
+        shortfall: Says that the money may not be enough, and how to fund the test; empty if it is.
     """
 
     rated: int
@@ -32,13 +37,15 @@ class CasesOffer(NamedTuple):
     price: float
     unmarked: tuple[str, ...]
     note: str = ""
+    shortfall: str = ""
 
     @property
     def warning(self) -> str:
-        """The notice of unmarked tools; empty if none was seen."""
+        """The notice of unmarked tools and of scarce money; empty if there is neither."""
         if not self.unmarked:
-            return ""
-        return safe_line(f"Tools without @hx.tool really run in a test: {first_few(self.unmarked, MAX_NAMED)}.")
+            return self.shortfall
+        tools = safe_line(f"Tools without @hx.tool really run in a test: {first_few(self.unmarked, MAX_NAMED)}.")
+        return f"{tools} {self.shortfall}".strip()
 
     @property
     def text(self) -> str:
@@ -51,7 +58,9 @@ class CasesOffer(NamedTuple):
         return self.text
 
 
-def offer_test(state: RunState, proposal: str, cases: int = DEFAULT_CASES) -> CasesOffer:
+def offer_test(
+    state: RunState, proposal: str, cases: int = DEFAULT_CASES, *, by: str, budget: Fraction | None = None
+) -> CasesOffer:
     """Return what a test of `cases` drawn cases would run, without those that an earlier test has settled."""
     queue = queue_of(state)
     roles = cases_to_run(state, proposal, cases)
@@ -62,7 +71,27 @@ def offer_test(state: RunState, proposal: str, cases: int = DEFAULT_CASES) -> Ca
             price += 2 * pairs * float(case.cost)
     rated = sum(role in ("bad", "good") for role in roles.values())
     unmarked = {tool for stage in graph_of(state).stages for tool in state.steps.of_node(stage).unmarked}
-    return CasesOffer(rated, len(roles) - rated, price, tuple(sorted(unmarked)), budget_note(state))
+    shortfall = _describe_shortfall(state, proposal, cases, by, budget, price)
+    return CasesOffer(rated, len(roles) - rated, price, tuple(sorted(unmarked)), budget_note(state), shortfall)
+
+
+def _describe_shortfall(
+    state: RunState, proposal: str, cases: int, by: str, budget: Fraction | None, price: float
+) -> str:
+    left = allowance(state, proposal, by, budget)
+    money = min((limit for limit in (left, budget) if limit is not None), default=None)
+    reserved = float(queue_of(state).max_reserved)
+    if money is None or not price or price + reserved <= money:
+        return ""
+    text = f"This test can spend only {dollars(max(0.0, float(money)))}"
+    if price <= money:
+        text += f", and a call reserves up to {dollars(reserved)}"
+    enough = ceil(MARGIN * price + reserved)
+    call = f"lab.proposal({proposal!r}).test(cases={cases}, budget={enough})"
+    fix = f"run hexdag-lab test {proposal} --cases {cases} --budget {enough}, or call {call}"
+    if money == left and not may_fund(state, proposal, by, Fraction(enough)):
+        fix = f"first ask for more with lab.queue({state.run!r}).raise_budget(cost={ceil(enough - money)})"
+    return f"{text}, so it may leave cases unchecked. To fund it, {fix}."
 
 
 def budget_note(state: RunState) -> str:

@@ -1,0 +1,45 @@
+"""What a test may spend, and how a person gives it more."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+
+from ...base.wording import dollars
+from ...votes.policies.people import opinion_of
+from ...votes.policy import Verdict
+from ..proposals.electorate import plain_electorate
+from ..state import RunState
+from .results import paid_for_tests
+from .state import PastCaseTest
+
+
+def may_fund(state: RunState, proposal: str, by: str, amount: Fraction) -> bool:
+    """Whether a person could raise the queue's budget by this much without anybody else's vote."""
+    electorate = plain_electorate(state, replace(state.proposals[proposal], by=by))
+    electorate = replace(electorate, cost=amount, raises_cost=True, funds_queue=True)
+    return opinion_of(state.policy, {}, electorate, state.at).verdict is Verdict.YES
+
+
+def allowance(state: RunState, proposal: str, by: str, budget: Fraction | None) -> Fraction | None:
+    """Return what the queue's budget leaves for a test; None if it has none, or if the test's `budget` funds it.
+
+    Tests are paid on top of the budget: as much again as a daily one, or as much as is left of a fixed one."""
+    if state.budget is None or state.budget.cost is None:
+        return None
+    if budget is not None and may_fund(state, proposal, by, budget):
+        return None
+    left = state.budget.cost - paid_for_tests(state)
+    return left - state.paid if state.day is None else left
+
+
+def money_left(state: RunState, test: PastCaseTest) -> tuple[Fraction, str]:
+    """Return the amount, and the limit that sets it with its fix."""
+    own = test.limit - test.paid
+    left = allowance(state, test.proposal, test.by, test.budget)
+    if left is None or own <= left:
+        return own, f"the test's limit of {dollars(test.limit)}; test again with a higher budget= or --budget"
+    fix = f"call lab.queue({state.run!r}).raise_budget(cost=DOLLARS), and test again"
+    if may_fund(state, test.proposal, test.by, test.limit):
+        fix = "test again with budget=DOLLARS or --budget DOLLARS"
+    return left, f"what the queue's budget leaves for tests; {fix}"

@@ -1,0 +1,65 @@
+"""A test that the queue's budget cannot pay for says so first, finishes whole cases, and can be funded."""
+
+# ruff: noqa: F811
+from __future__ import annotations
+
+import re
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.views.session.card_trials import offers_for
+from tests.model_calls.billing import PRICE
+from tests.model_calls.test_daily_and_item_budgets import next_day  # noqa: F401
+from tests.queues.test_past_cases import book, hold, lab, model, open_desk, propose, run_test, solver, summary  # noqa: F401
+from tests.queues.walking import ME, PATIENCE
+
+pytestmark = pytest.mark.usefixtures("next_day")
+SCARCE = 22 * PRICE  # a call reserves ten times its price
+
+
+def poor_desk(lab, model, book, **options):
+    open_desk(lab, model, book, cases=dict.fromkeys("abcdefghijkl", 1), budget=hx.Budget(cost=9, per="day"), **options)
+    desk = lab.queue("desk", budget=hx.Budget(cost=SCARCE, per="day"))
+    desk.rate("k", "bad", expect={"refund": None})
+    return desk
+
+
+def test_scarce_money_finishes_rated_cases_first_and_the_advised_budget_funds_the_rest(lab, model, book):
+    desk = poor_desk(lab, model, book)
+    proposal = propose(desk, solver("strict"))
+    (button,) = offers_for(desk.state, proposal.id, ME)
+    assert "can spend only $0.22" in button["warning"]
+    with pytest.warns(UserWarning, match="may leave cases unchecked"):
+        result = run_test(desk, proposal)
+    assert (result.fixed, len(result.not_checked)) == (["k"], 9)
+    assert "--budget" in result.tallies[result.not_checked[0]].why
+
+    budget = int(re.search(r"--budget (\d+)", proposal.estimate_test().text)[1])
+    assert not proposal.estimate_test(budget=budget).warning
+    assert not run_test(desk, proposal, budget=budget).not_checked
+    assert (desk.state.budget.cost, desk.spent) == (SCARCE, 24 * PRICE)
+
+
+@pytest.mark.filterwarnings("ignore:This test can spend")
+def test_a_running_test_can_be_funded(lab, model, book):
+    desk = poor_desk(lab, model, book)
+    proposal = propose(desk, solver("strict"))
+    reached, go = hold(model, "strict")
+    proposal.test()
+    assert reached.wait(PATIENCE)
+    proposal.test(budget=5)
+    go.set()
+    assert not summary(desk, proposal).not_checked
+
+
+def test_a_person_who_needs_a_vote_to_raise_the_budget_cannot_fund_a_test(lab, model, book):
+    lab.add_agent(hx.HumanAgent("lee"))
+    desk = poor_desk(lab, model, book, policy=hx.HumanApproval())
+    proposal = propose(desk, solver("strict"))
+    with pytest.warns(UserWarning, match=r"raise_budget\(cost=2\)"):
+        assert run_test(desk, proposal, budget=5).not_checked
+    assert desk.state.case_tests.paid <= SCARCE
+    desk.raise_budget(cost=2).vote("lee", "approve")
+    desk.feed.wait(lambda state: state.budget.cost > SCARCE, PATIENCE)
+    assert not run_test(desk, proposal).not_checked
