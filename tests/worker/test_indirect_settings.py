@@ -36,6 +36,13 @@ def set_unit(unit):
 def init(unit): set_unit(unit)
 def setup(): use_backend('screen')
 def get_options(): return options
+def options_for(who): return options
+_profiles = {"a": _Options()}
+def profile(name): return _profiles[name]
+def any_profile(name): return _profiles.setdefault(name, _Options())
+def fresh_profile(name): return _Options()
+def metric(): set_unit("cm")
+def forget(): LIMITS["used"] = 0
 def new_options(): return _Options()
 def use_inches(): set_unit("inch")
 def enable_exact(): options.exact = True
@@ -133,6 +140,16 @@ def settings():
         ("it = ruler.options\nit.exact = True\nit = Desk()\nit.other = 1", EXACT),
         ("from ruler import options\noptions.exact = True\ndel options", EXACT),
         ("from ruler import *\nLIMITS['most'] = 2", {"ruler.LIMITS['most']": 2}),
+        ("ruler.options_for('a').exact = True", EXACT),
+        ("ruler.profile('a').exact = True", {"ruler.profile.setattr": WARNS}),
+        ("ruler.any_profile('b').exact = True", {"ruler.any_profile.setattr": WARNS}),
+        ("ruler.fresh_profile('a').exact = ruler.profile('a').exact\nruler.forget()", {}),
+        ("import importlib\nimportlib.import_module('ruler')._unit = 'cm'", CM),
+        ("from unittest import mock\nmock.patch('ruler._unit', 'cm').start()", CM),
+        ("from unittest.mock import patch\nit = patch.object(ruler.options, 'exact', True)\nit.start()", EXACT),
+        ("from unittest import mock\nwith mock.patch('ruler._unit', 'cm'):\n    pass", {}),
+        ("import ruler as it\nit._unit = 'cm'\nimport json as it", CM),
+        ("ruler.metric()", CM),
         ("ruler.setup()\nruler.new_options().exact = True", {}),
         ("from ruler import options\noptions = Desk()\noptions.exact = True", {}),
         ("desk = Desk()\ndesk.notes['a'] = 1\ndesk.climb(2)\ndesk.part = None", {}),
@@ -150,6 +167,12 @@ def test_a_setting_from_a_magic_travels(cells, tmp_path, text):
     (tmp_path / "units.py").write_text("import ruler as library\nlibrary._unit = 'cm'")
     cells("import ruler", text)
     assert settings() == CM
+
+
+@pytest.mark.parametrize(("call", "expected"), [("prepare()", CM), ("pass", {})])
+def test_a_function_that_was_defined_again_counts_if_it_was_called(cells, call, expected):
+    cells("import ruler\ndef prepare(): ruler._unit = 'cm'", call, "def prepare(): pass")
+    assert settings() == expected
 
 
 def test_a_module_without_settings_is_searched_again_after_a_reload(cells, tmp_path):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...runtime.journal import store_schema
 from .connection import Connection
@@ -17,6 +18,14 @@ class LastCall(NamedTuple):
     agreed: dict[str, int]
     proposal: str
     pulled: dict[str, int]
+    bare: dict[str, str]  #: the digests of stored nodes without their modules' caches, by their full digests
+
+
+def note_bare_digests(connection: Connection, name: str, stored: Dag, bare: Mapping[str, str]) -> None:
+    """Remember the bare digests of some nodes, which `bare` has by name, as those of a stored graph."""
+    last = load_last_call(connection, name)
+    added = {stored.nodes[node].digest.hex(): digest for node, digest in bare.items()}
+    save_last_call(connection, name, last._replace(bare=last.bare | added))
 
 
 def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> None:
@@ -29,7 +38,7 @@ def note_pull(connection: Connection, state: RunState, nodes: Iterable[str]) -> 
 def load_last_call(connection: Connection, name: str) -> LastCall:
     stored = connection.in_store(lambda store: store.get(store_schema.queue_cell(name)))
     saved = {} if stored is None else json.loads(stored.data)
-    return LastCall({}, "", {})._replace(**saved)
+    return LastCall({}, "", {}, {})._replace(**saved)
 
 
 def save_last_call(connection: Connection, name: str, call: LastCall) -> None:

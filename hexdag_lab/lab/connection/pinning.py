@@ -11,12 +11,17 @@ from ...core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
 from ...pickling import module_files
+from ...pickling.settings.caches import ModuleCaches
+from ...pickling.settings.module_state import without
+from ...pickling.ship import own_modules
 from ...ports import CommitRefused
 from ...runtime.artifacts.pins import Pins, blobs_of, codes_of, encrypt_pins, files_in, read_pins
 from ...runtime.journal import store_schema
 from ...worker.surroundings import drift
 from ...worker.surroundings.process import here
 from .connection import Connection
+from .last_call import note_bare_digests
+from .same_nodes import bare_digests
 
 
 def pin_first(connection: Connection, run: str, dag: Dag) -> None:
@@ -25,23 +30,27 @@ def pin_first(connection: Connection, run: str, dag: Dag) -> None:
         return  # another process was first, and the start is going to be refused
     now = here()
     files = drift.files_now(files_in(codes_of(blobs_of(dag), connection.shipping.code)), now)
-    _write(connection, run, {FIRST: _pin_surroundings(now, files)}, _read(connection, run)[1])
+    caches = ModuleCaches(own_modules())
+    first = _pin_surroundings(now, _without_caches(files, caches), caches)
+    _write(connection, run, {FIRST: first}, _read(connection, run)[1])
+    note_bare_digests(connection, run, dag, bare_digests(dag))
 
 
 def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> dict[str, Kept]:
     """Return the input that gives a version with this graph the surroundings of this process; none for the first."""
     connection.surroundings.update(run)  # a new key needs no proposal
     shipping = connection.shipping
-    running = files_in(codes_of(blobs_of(state.dag), shipping.code))
+    caches = ModuleCaches(own_modules())
+    running = _without_caches(files_in(codes_of(blobs_of(state.dag), shipping.code)), caches)
     codes = codes_of(blobs_of(shipping.dag(dag)), shipping.code)
     while True:
         pins, revision = _read(connection, run)
         now = here(known=pins[FIRST].assigned if pins else ())
-        first = pins.get(FIRST) or _pin_surroundings(now, running)  # an imported queue has none
+        first = pins.get(FIRST) or _pin_surroundings(now, running, caches)  # an imported queue has none
         first_files = running | module_files.loads(first.modules or b"")  # with those that later nodes have added
         pins[FIRST] = replace(first, modules=module_files.dumps(first_files))
 
-        files = drift.files_now(first_files, now)
+        files = _without_caches(drift.files_now(first_files, now), caches)
         code = drift.searchable(codes, files_in(codes) | files)
         lines = [*drift.process_changes(first, now, code), *drift.module_changes(first_files, files, now)]
         inputs = {SETTINGS: shipping.keep("\n".join(lines))} if lines else {}
@@ -50,17 +59,24 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         shown = drift.changed_variables(first, now, code)
         environment = {name: value for name, value in first.environment.items() if name not in shown}
         environment |= {name: value for name, value in now.environment.items() if name in shown}
-        pins.setdefault(pin_name(inputs), _pin_surroundings(replace(now, environment=environment), files))
+        pins.setdefault(pin_name(inputs), _pin_surroundings(replace(now, environment=environment), files, caches))
         if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
             return inputs
 
 
-def _pin_surroundings(now: Surroundings, files: drift.ModuleSources) -> Surroundings:
+def _without_caches(files: drift.ModuleSources, caches: ModuleCaches) -> dict[str, module_files.ModuleFile]:
+    """Nobody approves what a try in the notebook has left in a cache, so a version begins without it."""
+    return {name: file._replace(state=without(name, file.state, caches.holds)) for name, file in files.items()}
+
+
+def _pin_surroundings(now: Surroundings, files: drift.ModuleSources, caches: ModuleCaches) -> Surroundings:
     # The plain state of any other module comes with the node that first uses it.
     assigned = [
         setting
         for setting in now.assigned
-        if not setting.is_own or setting.needs_own_worker or setting.place.module in files
+        if not setting.is_own
+        or setting.needs_own_worker
+        or (setting.place.module in files and not caches.holds(setting.place))
     ]
     return replace(now, assigned=tuple(assigned), modules=module_files.dumps(files), defaults=drift.library_defaults())
 

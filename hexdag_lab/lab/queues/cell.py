@@ -12,16 +12,17 @@ from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.dag import Dag
-from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, merge_cell
+from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, content_after, merge_cell
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
 from ...core.runs.pinned import SETTINGS
 from ...core.runs.run import RunStatus
 from ...core.runs.value import Kept
 from ..connection.connection import Connection
-from ..connection.last_call import LastCall, load_last_call, save_last_call
+from ..connection.last_call import LastCall, load_last_call, note_bare_digests, save_last_call
 from ..connection.owner_names import namespaces_of
 from ..connection.pinning import pin_changes
+from ..connection.same_nodes import bare_digests, with_stored_nodes
 from ..kernel import in_cell
 from ..notebook.graph_update import content
 from ..notebook.live_graph import edit_status
@@ -69,8 +70,11 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     kept = {key: value for key, value in kept.items() if key != SETTINGS}
     if SETTINGS in settings:
         kept = {**kept, SETTINGS: settings[SETTINGS]}
-    cell = QueueContent(state.dag if dag is None else dag, kept)
     turned_down = [proposal for proposal in own if _is_turned_down(proposal, last)]
+    bare = {} if dag is None else bare_digests(dag)
+    stored = [version.dag for version in reversed(state.versions)]
+    stored += [content_after(state, one).dag for one in own if not one.terminal or _is_turned_down(one, last)]
+    cell = QueueContent(state.dag if dag is None else with_stored_nodes(dag, bare, stored, last.bare), kept)
     merge = merge_cell(state, cell, last.agreed, last.pulled, turned_down)
     lines = list(_describe(name, merge))
     try:  # half of an edit could break real cases, so a conflict holds back all of it
@@ -82,12 +86,15 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     given = [part for part in merge.same if (inputs if part.startswith(INPUT) else dag) is not None]
     agreed = last.agreed | dict.fromkeys(given, state.version)
     is_still_refused = last.proposal in merge.rejected.values()
-    save_last_call(connection, name, LastCall(agreed, last.proposal if is_still_refused else id_, last.pulled))
-    connection.names.share(name, namespaces_of(cell.dag.nodes.values()))
+    save_last_call(connection, name, last._replace(agreed=agreed, proposal=last.proposal if is_still_refused else id_))
+    note_bare_digests(connection, name, state.dag, {node: bare[node] for node in merge.same if node in bare})
+    connection.names.share(name, namespaces_of((state.dag if dag is None else dag).nodes.values()))
     state = connection.feed(name).state
     if dag is None:
         lines += _describe_dropped_code(state, own)
     if id_:
+        proposed = content_after(state, state.proposals[id_]).dag
+        note_bare_digests(connection, name, proposed, {node: bare[node] for node in merge.edited if node in bare})
         lines.insert(0, f"You have changed {listed(merge.edited)}: {edit_status(state, state.proposals[id_])}.")
     conflicts = _nodes(merge.conflicts)
     behind = _nodes([*merge.behind, *merge.reverted])

@@ -30,7 +30,7 @@ from .effects import CALLED, COMPUTED, Chain, CodeEffects
 from .library_globals import home_of, is_vendored
 from .origins import NameOrigins, absolute_place
 from .setters import effect_of
-from .values import CONTAINERS, MISSING, attributes_of, value_at
+from .values import CONTAINERS, MISSING, SCALARS, attributes_of, value_at
 
 MAX_ARGUMENT_DEPTH = 2  #: as in `prepare(vendor.config.http)`; a recursive function would go on forever
 MAX_OWNER_DEPTH = 4  #: the same for `self.parent.prepare()`
@@ -131,6 +131,7 @@ class Assignments:
         self._called.clear()
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
+        self._search_replaced_functions(names, runner)
         imported: dict[str, SettingPlace] = {}
         for text in texts_of(names):
             body = effects.of_text(text, runner == _PROGRAM)
@@ -142,6 +143,18 @@ class Assignments:
                 if chain.root in imported:  # a later cell may have deleted the name, or given it to something else
                     local = {chain.root: absolute_place(imported[chain.root], names)}
                     self._note_change(chain, _SettingsScope(names, local), runner)
+
+    def _search_replaced_functions(self, names: dict[str, Any], runner: str) -> None:
+        """Only the text still has a function that was called and then defined again."""
+        latest: dict[str, CodeEffects] = {}
+        called = []
+        for text in texts_of(names):
+            body = effects.of_text(text, runner == _PROGRAM)
+            latest |= {function.name: function for function in body.functions}
+            called += [latest[call.root] for call in body.calls if call.root in latest and not call.path]
+        for function in dict.fromkeys(called):
+            if function is not latest[function.name]:
+                self._search(function, self._enter(function, _SettingsScope(names, {})), runner)
 
     def _search_function(self, code: CodeType, names: dict[str, Any], runner: str, given: _GivenPlace) -> None:
         if is_library_file(code.co_filename) or (code, runner, given) in self._seen:
@@ -212,6 +225,8 @@ class Assignments:
             return False
         if runner in (place.module, _NOBODY) or chain.in_place:
             return True
+        if chain.is_given and type(value_at(place)) in SCALARS:  # first use only gives such a setting its default
+            return False
         return any(place.name in effects.lazy_names(text) for text in texts_of(scope.names))
 
     def _note(self, place: SettingPlace, runner: str) -> SettingAssignment:

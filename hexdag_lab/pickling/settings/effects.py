@@ -17,6 +17,7 @@ from .call_state import SETTER
 
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
 COMPUTED = "setattr"  #: the step of an attribute whose name the text does not tell
+MODULE = "module "  #: begins the root of a chain that starts at a module, and not at a variable
 _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
 
 
@@ -30,9 +31,10 @@ class Chain(NamedTuple):
     in_place: bool = False
     keywords: tuple[str | None, ...] = ()
     arguments: tuple[tuple[int | str | None, Chain], ...] = ()
+    is_given: bool = False  #: whether a function assigns one of its arguments to this global
 
 
-def _chain(node: ast.AST) -> Chain | None:
+def _chain(node: ast.AST, *, with_arguments: bool = False) -> Chain | None:
     step: PathStep | None
     match node:
         case ast.Name(name):
@@ -43,11 +45,13 @@ def _chain(node: ast.AST) -> Chain | None:
             step = (key,)
         case ast.Subscript(owner):
             step = None
-        case ast.Call(owner, [], []):
+        case ast.Call(called, [ast.Constant(str(module))]) if _last_name(called) == "import_module":
+            return Chain(MODULE + module)
+        case ast.Call(owner, positional, keywords) if with_arguments or not (positional or keywords):
             step = CALLED
         case _:
             return None
-    chain = _chain(owner)
+    chain = _chain(owner, with_arguments=with_arguments)
     if chain is None or chain.in_place:
         return chain
     if step is None:  # a computed key may be any
@@ -72,7 +76,8 @@ class CodeEffects:
         functions: The effects of the functions that are defined here.
     """
 
-    def __init__(self, statements: Iterable[ast.stmt], arguments: ast.arguments | None = None) -> None:
+    def __init__(self, statements: Iterable[ast.stmt], arguments: ast.arguments | None = None, name: str = "") -> None:
+        self.name = name
         self.changes: list[Chain] = []
         self.calls: list[Chain] = []
         self.setups: list[Chain] = []
@@ -94,9 +99,13 @@ class CodeEffects:
                 self._note_through_alias(node)
                 self._note_change(node)
                 self._note_indirect_change(node, statement)
-        self.changes += [Chain(name) for name in sorted((self._global & self.bound) - self._counted)]
+        parameters = _parameters(arguments) if arguments else set[str]()
+        given = {name for name, value in self.aliases.items() if value.root in parameters}
+        self.changes += [
+            Chain(name, is_given=name in given) for name in sorted((self._global & self.bound) - self._counted)
+        ]
         self.setters = list(filter(_is_setter, self.calls))
-        self.local = (self.bound | _parameters(arguments)) - self._global if arguments else set[str]()
+        self.local = (self.bound | parameters) - self._global if arguments else set[str]()
 
     def _note_name(self, node: ast.AST) -> None:
         match node:
@@ -107,20 +116,28 @@ class CodeEffects:
             case ast.Import(aliases):
                 for alias in aliases:
                     module = alias.name if alias.asname else alias.name.partition(".")[0]
-                    self.imports[alias.asname or module] = SettingPlace(module)
+                    self._note_import(alias.asname or module, SettingPlace(module))
             case ast.ImportFrom(source, aliases, level):
                 for alias in aliases:
-                    self.imports[alias.asname or alias.name] = SettingPlace("." * level + (source or ""), (alias.name,))
+                    place = SettingPlace("." * level + (source or ""), (alias.name,))
+                    self._note_import(alias.asname or alias.name, place)
             case ast.Assign([ast.Name(name)], value) if (chain := _chain(value)) and not chain.in_place:
                 self.aliases[name] = chain
             case ast.Call(ast.Attribute(ast.Name() | ast.Call(), method)):
                 self.methods.add(method)
             case ast.Return(ast.expr() as value):
-                self.returns.add(_chain(value))
+                self.returns.add(_chain(value, with_arguments=True))
             case ast.keyword("setup", value) if chain := _chain(value):
                 self.setups.append(chain)
             case ast.FunctionDef() | ast.AsyncFunctionDef():
-                self.functions.append(CodeEffects(node.body, node.args))
+                self.functions.append(CodeEffects(node.body, node.args, node.name))
+
+    def _note_import(self, name: str, place: SettingPlace) -> None:
+        old = self.imports.get(name, place)
+        self.imports[name] = place
+        for chains in (self.changes, self.calls) if old != place else ():  # so far, they have meant the older import
+            earlier = [chain for chain in chains if chain.root == name]
+            chains.extend(chain._replace(root=MODULE + old.module, path=old.path + chain.path) for chain in earlier)
 
     def _note_through_alias(self, node: ast.AST) -> None:
         """A variable may stand for something else by now, as after `for each in (a, b): each.timeout = 5`."""
@@ -134,6 +151,8 @@ class CodeEffects:
             case ast.Attribute(ast.Name(name), attribute, ast.Store()) if name in self._stands_for:
                 chains = (_chain(ast.Attribute(owner, attribute, node.ctx)) for owner in self._stands_for[name][1])
                 self.changes += [chain for chain in chains if chain and not chain.in_place]
+            case ast.Call(ast.Attribute(ast.Name(name), "start")) if name in self._stands_for:
+                self.changes += filter(None, map(_patched_by, self._stands_for[name][1]))
 
     def _note_indirect_change(self, node: ast.AST, statement: ast.stmt) -> None:
         match node:
@@ -145,6 +164,8 @@ class CodeEffects:
                 self.computed.append((chain, statement))
             case ast.Attribute(ast.Call(ast.Name("vars"), [owner]), "update") if chain := _chain(owner):
                 self.computed.append((chain, statement))
+            case ast.Call(ast.Attribute(patcher, "start")) if chain := _patched_by(patcher):
+                self.changes.append(chain)
             case ast.Call(ast.Name("exec")) | ast.Call(ast.Attribute(attr="run_line_magic"), [ast.Constant("time"), _]):
                 self.executed.append(statement)
                 self.executed += [self._binders[name.id] for name in name_nodes(node) if name.id in self._binders]
@@ -153,7 +174,9 @@ class CodeEffects:
 
     def _note_change(self, node: ast.AST) -> None:
         match node:
-            case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) if chain := _chain(node):
+            case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) if chain := _chain(
+                node, with_arguments=True
+            ):
                 self.changes.append(chain)
             case ast.Subscript(owner, ctx=ast.Del()) if chain := _chain(owner):
                 self.changes.append(chain._replace(in_place=True))
@@ -168,6 +191,19 @@ class CodeEffects:
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
                     path = chain.path if chain.in_place else chain.path[:-1]
                     self.changes.append(Chain(chain.root, path, in_place=True))
+
+
+def _patched_by(patcher: ast.expr) -> Chain | None:
+    """Return what a `mock.patch` or `mock.patch.object` replaces."""
+    match patcher:
+        case ast.Call(called, [ast.Constant(str(target)), *_]) if _last_name(called) == "patch":
+            module, *path = target.split(".")
+            return Chain(MODULE + module, tuple(path))
+        case ast.Call(ast.Attribute(called, "object"), [owner, ast.Constant(str(name)), *_]) if (
+            _last_name(called) == "patch"
+        ):
+            return _chain(ast.Attribute(owner, name, ast.Store()))
+    return None
 
 
 def _is_setter(call: Chain) -> bool:

@@ -59,9 +59,21 @@ def state_of(name: str, assigned: Callable[[], Collection[SettingPlace]]) -> str
         # What the import computes, such as a folder or the id of the process, may be right only here.
         if variable in computed and type(value) in SCALARS and place not in assigned():
             continue
-        for inner, plain in islice(_plain_parts(place, value, lazy_names(text)), MAX_PARTS):
+        lazy = lazy_names(text)
+        if variable in lazy and type(value) in SCALARS and place in assigned():
+            lazy -= {variable}
+        for inner, plain in islice(_plain_parts(place, value, lazy), MAX_PARTS):
             if len(data := pickle.dumps(plain)) <= MAX_BYTES:
                 state[inner.path] = data
+    return _encoded(state)
+
+
+def without(name: str, text: str, is_left_out: Callable[[SettingPlace], bool]) -> str:
+    """Return the state of a module without some places."""
+    return _encoded({path: data for path, data in _decoded(text).items() if not is_left_out(SettingPlace(name, path))})
+
+
+def _encoded(state: State) -> str:
     return b64encode(pickle.dumps(state)).decode() if state else ""
 
 

@@ -14,7 +14,7 @@ from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import THIS
 from ...core.runs.settings import PathStep, SettingPlace
 from . import effects
-from .effects import CALLED, Chain
+from .effects import CALLED, COMPUTED, MODULE, Chain
 from .library_globals import home_of, is_library
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read, value_at
 
@@ -31,7 +31,7 @@ class NameOrigins:
 
     def of(self, name: str, names: dict[str, Any], *, follows_alias: bool = True) -> SettingPlace | None:
         """Return where the value of a global is found by importing; None if the script or notebook has made it."""
-        value = names.get(name, MISSING)
+        value = sys.modules.get(name.removeprefix(MODULE), MISSING) if MODULE in name else names.get(name, MISSING)
         if issubclass(type(value), ModuleType):
             return SettingPlace(str(attributes_of(value).get("__name__")))
         if value is MISSING:
@@ -102,7 +102,10 @@ def _behind_getter(place: SettingPlace) -> SettingPlace:
     match list(body.returns):
         case [Chain("self" | "cls", path, in_place=False)]:
             return SettingPlace(place.module, (*place.path[: index - 1], *path, *rest))
-        case [Chain(root, path, in_place=False)] if root in getter.__globals__ and root not in body.local:
+        case [Chain(root, path, in_place)] if root in getter.__globals__ and root not in body.local:
+            if in_place or path in (("get", CALLED), ("setdefault", CALLED)):  # the text does not tell which entry
+                is_registry = isinstance(getter.__globals__[root], dict) and is_library(place.module)
+                return SettingPlace(place.module, (*place.path[:index], COMPUTED)) if is_registry else place
             return SettingPlace(str(getter.__globals__.get("__name__")), (root, *path, *rest))
     return place
 

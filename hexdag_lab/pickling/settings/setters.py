@@ -8,12 +8,13 @@ import sys
 from logging import Logger
 from types import FunctionType, MethodType
 
+from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import THIS, package_of
 from ...core.runs.settings import SettingPlace
 from . import effects
 from .call_state import SETTER
 from .effects import CALLED, Chain
-from .values import CONTAINERS, is_plain, value_at
+from .values import CONTAINERS, attributes_of, is_plain, value_at
 
 MAX_HELPER_DEPTH = 2
 _HANDLED_ELSEWHERE = frozenset({THIS, "agents", "matplotlib", "pandas", "sklearn", *sys.stdlib_module_names})
@@ -83,11 +84,24 @@ def effect_of(called: SettingPlace) -> SetterEffect | None:
     """Return the effect of a library's function; None if it is no setting that a worker would miss."""
     is_initializer = called.name in ("init", "initialize", "setup")
     if not (is_initializer or SETTER.fullmatch(called.name)):
-        return None
+        return _effect_of_switch(called)
     effect = SetterEffect(called)
     if is_initializer and not (effect.can_be_copied or effect.takes_secret):  # most only start a service or a display
         return None
     return effect if effect.places else None
+
+
+def _effect_of_switch(called: SettingPlace) -> SetterEffect | None:
+    """Under any name, a function such as `sandbox()` is a setter if all it does is to assign flags and texts."""
+    function = attributes_of(sys.modules.get(called.module)).get(called.name) if len(called.path) == 1 else None
+    if type(function) is not FunctionType or function.__code__.co_argcount:
+        return None
+    effect = SetterEffect(called)
+    if not effect.places or not effect.can_be_copied or effects.of_function(function.__code__).returns:
+        return None
+    lazy = effects.lazy_names("".join(texts_of(function.__globals__)))
+    is_switch = all(type(value_at(place)) in (bool, str) and place.name not in lazy for place in effect.places)
+    return effect if is_switch else None
 
 
 def _is_foreign_module(root: SettingPlace, package: str) -> bool:

@@ -1,0 +1,183 @@
+"""`ModuleCaches`: tells the caches and counters in the user's modules from settings, going by the program's text.
+
+A setting that passed for a cache would be lost, so anything doubtful is a setting. Names are written as `calls` for a
+variable, `.calls` for an attribute, and `flat()` for what a function returns.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
+
+from ...core.dag.code.identity.clients.history import changes_in, texts_of, top_level_of
+from ...core.dag.code.syntax import Function, name_nodes
+from ...core.runs.settings import SettingPlace
+from .call_state import SETTER
+from .effects import lazy_names
+from .library_globals import is_vendored
+from .values import attributes_of, value_at
+
+_EMPTY = re.compile(r"0|None|\{('\w+': 0(, )?)*\}|(collections\.)?(dict|OrderedDict|Counter|defaultdict)\((int)?\)")
+_CACHE_NAME = re.compile(r"(?i)^\.?_|cache|memo")
+_REPORTS = ("print", ".debug", ".info", ".warning")
+
+
+class ModuleCaches:
+    """`own` names the user's modules, any of which may assign something in another."""
+
+    def __init__(self, own: Iterable[str]) -> None:
+        modules = [name for name in {*own, "__main__"} if not is_vendored(name)]
+        self._texts = {name: texts_of(attributes_of(sys.modules.get(name))) for name in modules}
+        self._names = {"__main__": set[str]()}
+
+    def names_in(self, module: str) -> set[str]:
+        """Return the variables and attributes that only the use of a module changes."""
+        if module not in self._names:
+            filled = _usage_in("".join(self._texts.get(module, ()))).filled
+            self._names[module] = {name for name, getter in filled.items() if not self._is_written(name, getter)}
+        return self._names[module]
+
+    def holds(self, place: SettingPlace) -> bool:
+        """Return whether a place is a cache or a counter, or lies in one."""
+        if len(place.path) == 1:
+            return place.name in self.names_in(place.module)
+        owner = place._replace(path=place.path[:-1])
+        return self.holds(owner) or f".{place.name}" in self.names_in(type(value_at(owner)).__module__)
+
+    def _is_written(self, *names: str) -> bool:
+        texts = [text for texts in self._texts.values() for text in texts]
+        return any(
+            name.lstrip(".") in _usage_in(text).written for name in names for text in texts if name.strip(".()") in text
+        )
+
+
+class _TextUsage:
+    """`filled` has each cache with its getter, and each counter with itself. `written`: what is changed otherwise."""
+
+    def __init__(self, text: str) -> None:
+        self.filled: dict[str, str] = {}
+        self._lazy = lazy_names(text)
+        self._nodes = [node for tree in top_level_of(text, is_main=True) for node in ast.walk(tree)]
+        self._deciding = _deciding_names(self._nodes)
+        self._harmless = set[ast.AST]()
+        for node in self._nodes:
+            self._note_reset(node)
+        functions = [node for node in self._nodes if isinstance(node, Function)]
+        self._uses = {one: set(map(_holder, set(ast.walk(one)) - self._harmless)) for one in functions}
+        for function in functions:
+            if not SETTER.fullmatch(function.name):
+                self._note_counters(function)
+                self._note_caches(function)
+        for node in self._nodes:
+            if isinstance(node, ast.Name) and type(node.ctx) is ast.Store and node not in self._harmless:
+                self.filled.pop(node.id, None)
+        self.written = {name.lstrip(".") for name in self._written()}
+
+    def _note_reset(self, node: ast.AST) -> None:
+        match node:
+            case ast.Assign([target], value) | ast.AnnAssign(target, value=ast.expr() as value):
+                if _is_own_name(target) and _EMPTY.fullmatch(ast.unparse(value)):
+                    self._harmless.add(target)
+            case ast.Attribute(owner, "clear") | ast.Call(ast.Name("len"), [owner]) if _is_own_name(owner):
+                self._harmless |= {node, owner}
+
+    def _note_counters(self, function: Function) -> None:
+        """A function counts on the side, whereas `def escalate(): level += 1` is called for just that."""
+        for node in ast.walk(function):
+            match node:
+                case ast.AugAssign(target, ast.Add(), ast.Constant(1) | ast.Call(ast.Name("len"))):
+                    name = _holder(target)
+                    if _does_more(function, name) and name not in self._deciding:
+                        self.filled[name] = name
+                        self._harmless.add(target)
+
+    def _note_caches(self, function: Function) -> None:
+        """One function fills and reads a cache, and its caller chooses only the key."""
+        nodes = list(ast.walk(function))
+        parameters = {node.arg for node in nodes if isinstance(node, ast.arg)} - {"self"}
+        returned = [node for node in nodes if isinstance(node, ast.Return)]
+        for target, name, key, value in _stores_in(nodes):
+            if not _CACHE_NAME.search(name) or sum(name in used for used in self._uses.values()) > 1:
+                continue
+            is_given = (_sources([value], nodes) & parameters) - _sources(key, nodes)
+            if not is_given and name in _sources(returned, nodes) and (key or name.lstrip(".") in self._lazy):
+                self.filled[name] = f"{function.name}()"
+                self._harmless.add(target)
+
+    def _written(self) -> Iterator[str]:
+        changes = [change for change in changes_in(self._nodes) if change not in self._harmless]
+        changed = {name for change in changes for name in _names_along(change)}
+        yield from changed
+        for node in self._nodes:
+            match node:
+                case ast.Assign([ast.Name(alias)], value) | ast.For(ast.Name(alias), value) if alias in changed:
+                    yield from _names_along(value)
+                case ast.alias(name, str()) | ast.Call(ast.Name("setattr"), [_, ast.Constant(str(name)), _]):
+                    yield name
+                case ast.keyword(str(name), ast.Constant()):  # as in `Settings(level=2)`
+                    yield name
+
+
+_usage_in = lru_cache(maxsize=256)(_TextUsage)
+
+
+def _is_own_name(node: ast.AST) -> bool:
+    return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and _holder(node.value) == "self")
+
+
+def _holder(node: ast.AST) -> str:
+    return next(_names_along(node), "")
+
+
+def _names_along(node: ast.AST) -> Iterator[str]:
+    """Yield `.c`, `.b()`, `.b` and `a` for `a.b(x)[y].c`."""
+    match node:
+        case ast.Name(name):
+            yield name
+        case ast.Attribute(owner, attribute):
+            yield from (f".{attribute}", *_names_along(owner))
+        case ast.Call(called):
+            yield f"{_holder(called)}()"
+            yield from _names_along(called)
+        case ast.Subscript(owner) | ast.Await(owner):
+            yield from _names_along(owner)
+
+
+def _does_more(function: Function, counter: str) -> bool:
+    for node in ast.walk(function):
+        match node:
+            case ast.Call(called) if _holder(called) not in _REPORTS:
+                return True
+            case ast.Return(value) if value and name_nodes(value) and counter not in map(_holder, ast.walk(value)):
+                return True
+    return False
+
+
+def _deciding_names(nodes: list[ast.AST]) -> set[str]:
+    """Return the names in conditions, comparisons and indexes."""
+    parts = [node for node in nodes if isinstance(node, ast.Compare)]
+    parts += [getattr(node, field) for node in nodes for field in ("test", "slice") if hasattr(node, field)]
+    return _sources(parts, [])
+
+
+def _stores_in(nodes: list[ast.AST]) -> Iterator[tuple[ast.expr, str, list[ast.expr], ast.expr]]:
+    """Yield the target, its holder's name, the key if there is one, and the value of each assignment."""
+    for node in nodes:
+        match node:
+            case ast.Call(ast.Attribute(owner, "setdefault") as method, [key, value]):
+                yield method, _holder(owner), [key], value
+            case ast.Assign(targets, value):
+                for target in targets:
+                    yield target, _holder(target), [target.slice] if isinstance(target, ast.Subscript) else [], value
+
+
+def _sources(parts: Iterable[ast.AST], nodes: list[ast.AST]) -> set[str]:
+    """Return the names in some expressions, and those from which `nodes` compute their variables."""
+    names = {_holder(node) for part in parts for node in ast.walk(part)}
+    for target, name, _, value in sorted(_stores_in(nodes), key=lambda store: -store[0].lineno):
+        if isinstance(target, ast.Name) and name in names:
+            names.update(map(_holder, ast.walk(value)))
+    return names
