@@ -113,7 +113,7 @@ def _watch_draws() -> None:
     """Hook `uuid4` and the tokens of `secrets`. They return what they would have returned."""
     real = random.SystemRandom.randbytes
 
-    def randbytes(self: random.SystemRandom, n: int) -> bytes:
+    def randbytes(self: random.Random, n: int) -> bytes:
         return _note(real(self, n))
 
     random.SystemRandom.randbytes = randbytes  # type: ignore[method-assign]
