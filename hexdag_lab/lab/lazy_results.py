@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, SupportsIndex
+from typing import Any, NoReturn, SupportsIndex
 from weakref import WeakKeyDictionary
 
 from ..core.base.errors import HexdagError
@@ -59,6 +59,13 @@ def _value(item: Any) -> Any:
 
 class LazyResults(dict[str, Any]):
     """Results by node. Its copies and pickles are plain dicts."""
+
+    absent: Mapping[str, str] = {}  #: why each of a notebook's nodes that the graph lacks is not in it
+
+    def __missing__(self, name: str) -> NoReturn:
+        if name in self.absent:
+            raise KeyError(f"{name} has not run: {self.absent[name]}")
+        raise KeyError(name)
 
     def __getitem__(self, name: str) -> Any:
         return _value(super().__getitem__(name))

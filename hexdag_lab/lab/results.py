@@ -52,7 +52,9 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         else:
             with suppress(*((HexdagError, OSError) if readable else ())):
                 found[name] = view.result(name)
-    return LazyResults(found) if Unread in map(type, found.values()) else found
+    results = LazyResults(found)
+    results.absent = {name: why for name, why in view.behind.items() if name not in state.nodes}
+    return results if results.absent or Unread in map(type, found.values()) else found
 
 
 def _stays(connection: Connection, state: RunState, name: str, result: Kept) -> bool:

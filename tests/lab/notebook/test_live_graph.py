@@ -277,3 +277,17 @@ def test_a_run_that_follows_no_longer_stays_as_it_is(notebook):
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
     with pytest.raises(hx.Refused, match=r"fit.result\(\) needs a run that follows the notebook"):
         notebook.get("fit.result()")
+
+
+def test_a_node_that_cannot_be_sent_says_why_after_each_edit_and_for_its_result(notebook):
+    notebook.open().cell("rows = (row for row in [1])")
+    cell = "@hx.node\ndef handle():\n    return {}"
+    for body in ("next(rows)", "next(rows) + 1"):
+        said = notebook.cells(cell.format(body), "run.wait(20)")
+        assert "cannot be sent" in said.partition("handle has not run")[2]
+    assert "cannot be sent" not in notebook.cell("run.wait(20)")
+    with pytest.raises(KeyError, match=r"handle has not run: .*cannot be sent"):
+        notebook.get("run.wait(20)['handle']")
+
+    assert "cannot be sent" not in notebook.cells(cell.format(1), "run.wait(20)")
+    assert notebook.get("run.wait(20)") == {"handle": 1}
