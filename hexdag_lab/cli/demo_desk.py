@@ -28,7 +28,7 @@ from ..core.runs.model_calls import Models
 from ..core.studies.node_prompts import sentences_of
 from ..demo import desk, desk_script
 from ..demo.shop import Shop
-from ..lab import Lab, ProposalHandle
+from ..lab import Lab, ProposalHandle, Run
 from ..lab.queue import Queue
 from ..lab.queues.waits import KnownCases
 from ..testing.endpoint import ScriptedEndpoint
@@ -128,7 +128,7 @@ def _end_queue(run: Queue) -> None:
             run.finish()
     if not run.resting:
         with suppress(HexdagError, TimeoutError):
-            run.cancel(reason="the demo has ended").wait(CANCEL_SECONDS)
+            Run.cancel(run, reason="the demo has ended").wait(CANCEL_SECONDS)
 
 
 def _say_what_is_next(store: str, run: Queue, console: Console, *, has_dashboard: bool) -> None:
