@@ -15,10 +15,11 @@ from ...core.dag.code.identity.definition_source import DefinitionSource
 from ...core.dag.code.identity.full_digest import IMPORT, FullDigest
 from ...core.dag.code.identity.reading import Reading
 from ...core.dag.code.lookups import Lookups
+from ...core.dag.code.signature.callback import Callback
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import same_node
 from ...core.dag.dag import Dag
-from ...core.dag.node import CALLBACKS, Callback, NodeSpec
+from ...core.dag.node import CALLBACKS, NodeSpec
 from ...pickling.settings.caches import ModuleCaches
 from ...pickling.ship import own_modules
 
