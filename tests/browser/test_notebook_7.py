@@ -83,7 +83,9 @@ def run_first_cell(page: Any) -> None:
     """Until the kernel has it: a key that comes while the page is still loading may be lost."""
     from playwright.sync_api import TimeoutError as PageTimeout
 
-    page.add_locator_handler(page.get_by_role("button", name="Select", exact=True), lambda choice: choice.click())
+    page.add_locator_handler(
+        page.locator(".jp-Dialog").get_by_text("Select", exact=True), lambda choice: choice.click()
+    )
     cell = page.locator(".jp-CodeCell").first
     while cell.get_by_text("[ ]:").count() or not cell.count():
         cell.locator(".cm-content").click(timeout=90_000)
