@@ -86,6 +86,7 @@ def run_first_cell(page: Any) -> None:
     page.add_locator_handler(
         page.locator(".jp-Dialog").get_by_text("Select", exact=True), lambda choice: choice.click()
     )
+    page.locator(".jp-Notebook-ExecutionIndicator[data-status=idle]").first.wait_for(state="attached", timeout=90_000)
     cell = page.locator(".jp-CodeCell").first
     while cell.get_by_text("[ ]:").count() or not cell.count():
         cell.locator(".cm-content").click(timeout=90_000)
