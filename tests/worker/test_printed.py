@@ -110,6 +110,7 @@ def test_nodes_on_two_threads_do_not_mix() -> None:
 
 
 def test_what_others_print_goes_where_it_went(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(f"{printing.__module__}._running", 0)  # an inline node of an earlier test may still run
     out = io.StringIO()
     monkeypatch.setattr(sys, "stdout", out)
     said: list[Output] = []
