@@ -157,16 +157,26 @@ class RunningCall:
             if entry not in stack:
                 return True
             frames = stack[: stack.index(entry)]
+            instruction = stack[0].f_lasti
             if self._cancel is not None and (waited < CANCEL_TIME or not _is_in_coroutine(frames)):
                 return False
             if is_importing(frames) or is_cleaning_up(frames) or _is_in(_SHARED_MODULES, frames):
                 return False
             if _is_starting_thread(frames):
                 return False
-            if frames_of(thread)[:1] != stack[:1]:  # it has moved on while we were looking
-                return False
-            _raise_in(thread)
-            return True
+            return _raise_if_still_at(thread, stack[0], instruction)
+
+
+def _raise_if_still_at(thread: threading.Thread, frame: FrameType, instruction: int) -> bool:
+    """Raise `Stopped` unless the thread has moved on, perhaps into a `finally`. Return whether it was raised."""
+    set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
+    target = ctypes.c_ulong(thread.ident or 0)
+    exception = ctypes.py_object(Stopped)
+    # Python switches threads at calls, so none may come between reading `f_lasti` and setting the exception.
+    if frames_of(thread)[:1] != [frame] or frame.f_lasti != instruction:
+        return False
+    set_exception(target, exception)
+    return True
 
 
 def _raise_in(thread: threading.Thread) -> None:
