@@ -393,7 +393,7 @@ def test_a_due_time_that_leads_to_nothing_does_not_make_the_loop_spin(
     run = lab.start(holding(gate))
     until(lambda: run.nodes["held"].state == "RUNNING")
     monkeypatch.setitem(decide._HANDLERS, ms.Tick, lambda step, m: ticks.append(m.at))
-    monkeypatch.setattr(type(run.view.state), "next_due", lambda state: 1.0)
+    monkeypatch.setattr(type(run.view.state), "next_due", lambda state, now=0.0: 1.0)
     run.pause()
     until(lambda: len(ticks) >= 4)
     assert min(after - before for before, after in pairwise(ticks)) > 0.04
