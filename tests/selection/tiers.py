@@ -32,6 +32,7 @@ COSTLY_FOLDERS = (
     "tests/views/",
     "tests/worker/sandbox/",
 )
+COSTLY_FILES = ("tests/worker/test_cell_history.py", "tests/worker/test_rebuilt_globals.py")
 #: `make test` runs the quick tests of these files, whatever they start.
 JOURNEYS = (
     "tests/agents/test_released_tapes.py",
@@ -57,6 +58,6 @@ def tier_of(file: str, marks: Set[str]) -> Tier:
         return "required" if file.startswith(REQUIRED_FOLDERS) else "slow"
     if file in JOURNEYS:
         return "cheap"
-    if marks & STARTS or file.startswith(COSTLY_FOLDERS):
+    if marks & STARTS or file.startswith(COSTLY_FOLDERS) or file in COSTLY_FILES:
         return "required"
     return "cheap"
