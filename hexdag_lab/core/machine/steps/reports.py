@@ -24,7 +24,9 @@ from .whole_numbers import match_whole_numbers
 
 
 def on_report(step: Step, sent: ms.CallsReported) -> None:
-    m = shards.as_of_node(step, sent)
+    rec = step.state.nodes.get(sent.node)
+    is_spread = rec is not None and rec.spread is not None
+    m = shards.as_of_node(step, sent) if is_spread else sent
     report = m.report.steps
     _record_ends(step, m)
     of_models = grants.decide_report(step, m)
