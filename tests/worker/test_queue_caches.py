@@ -11,6 +11,14 @@ from tests.worker.test_settings import run_program
 CACHE = "_c = {}\ndef get(k):\n if k not in _c: _c[k] = {'k': k}\n return _c[k]\n"
 COUNTER = "n = 0\ndef work(k):\n global n\n n += 1\n return k\n"
 LAZY = "_c = None\ndef get():\n global _c\n if _c is None: _c = load()\n return _c\n"
+SETTINGS = """
+class Settings:
+    def __init__(self): self.dry_run = False
+    def go_dry(self): self.dry_run = True
+    def rehearse(self): self.go_dry()
+    def describe(self): return str(self.dry_run)
+load = Settings
+"""
 
 
 @pytest.mark.parametrize(
@@ -28,6 +36,18 @@ LAZY = "_c = None\ndef get():\n global _c\n if _c is None: _c = load()\n return 
         (CACHE, "own.get(1)['k'] = 2", ""),
         (CACHE, "it = own.get(1)\nit.update(k=2)", ""),
         (CACHE, "from own_agency import _c as it\nit[1] = 2", ""),
+        (CACHE, "it = own.get(1)\n# %%\nit['k'] = 2", ""),
+        (CACHE, "it: dict = own.get(1)\nsame = it\nsame['k'] = 2", ""),
+        (CACHE, "a, b = own.get(1), own.get(2)\nb['k'] = 2", ""),
+        (CACHE, "for it in (own.get(1), own.get(2)): it['k'] = 2", ""),
+        (CACHE, "if it := own.get(1): it['k'] = 2", ""),
+        (CACHE, "from own_agency import get as find\nfind(1)['k'] = 2", ""),
+        (CACHE + "def first(): return get(1)", "own.first()['k'] = 2", ""),
+        (CACHE + "def tune(row): row['k'] = 2", "def both(it): own.tune(row=it)\n# %%\nboth(own.get(1))", ""),
+        (CACHE, "it = own.get(1)\n# %%\nprint(it.items())\nother = {}\nother['k'] = it['k']", "_c"),
+        (LAZY + SETTINGS, "own.get().go_dry()", ""),
+        (LAZY + SETTINGS, "own.get().rehearse()", ""),
+        (LAZY + SETTINGS, "own.get().describe()", "_c"),
         (CACHE + "def fix(k, v): get(k)['k'] = v", "", ""),
         (CACHE + "def is_known(k): return k in _c", "", ""),
         ("_c = {}\ndef option(k, v=None):\n if v: _c[k] = v\n return _c[k]", "", ""),
@@ -43,7 +63,7 @@ def test_only_what_use_alone_changes_is_a_cache(monkeypatch, tmp_path, module, c
     (tmp_path / "own_agency.py").write_text(module)
     monkeypatch.syspath_prepend(tmp_path)
     try:
-        new_notebook(monkeypatch, tmp_path)("import own_agency as own", cell or "pass")
+        new_notebook(monkeypatch, tmp_path)("import own_agency as own", *(cell or "pass").split("# %%\n"))
         assert ModuleCaches(["own_agency"]).names_in("own_agency") == set(expected.split())
     finally:
         sys.modules.pop("own_agency", None)
@@ -184,3 +204,23 @@ def test_dropping_an_entry_that_was_set_by_hand_is_proposed(tmp_path):
     run_program(tmp_path, DESK + "agency._cache['F1'] = [1]\ncell()", pool="inline")
     diff, _ = run_program(tmp_path, DESK + "found = cell().inbox()[0].diff", pool="inline")
     assert "+agency._cache = {}" in diff
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.parametrize("change", ["settings.dry_run = True", "settings.go_dry()"])
+def test_a_change_of_what_a_getter_has_returned_is_proposed(tmp_path, change):
+    (tmp_path / "agency.py").write_text(f"{LAZY}{SETTINGS}mode = ''\ndef flat(no): return [get().dry_run]")
+    program = f"""
+desk = cell()
+settings = agency.get()
+check_quiet()
+found = [case("F1")[0]]
+# %%
+{change}
+[proposal] = cell().inbox()
+proposal.vote(lab.owner.id, "approve")
+proposal.wait(60)
+found += [case("F2")[0]]
+"""
+    assert run_program(tmp_path, DESK + program, as_cells=True, workers=1)[0] == [False, True]

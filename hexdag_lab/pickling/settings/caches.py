@@ -1,7 +1,6 @@
 """`ModuleCaches`: tells the caches and counters in the user's modules from settings, going by the program's text.
 
-A setting that passed for a cache would be lost, so anything doubtful is a setting. Names are written as `calls` for a
-variable, `.calls` for an attribute, and `flat()` for what a function returns.
+A setting that passed for a cache would be lost, so anything doubtful is a setting. `value_flows` explains the names.
 """
 
 from __future__ import annotations
@@ -18,6 +17,7 @@ from ...core.runs.settings import SettingPlace
 from .call_state import SETTER
 from .effects import lazy_names
 from .library_globals import is_vendored
+from .value_flows import ValueFlows, holder_of
 from .values import attributes_of, value_at
 
 _EMPTY = re.compile(r"0|None|\{('\w+': 0(, )?)*\}|(collections\.)?(dict|OrderedDict|Counter|defaultdict)\((int)?\)")
@@ -48,14 +48,33 @@ class ModuleCaches:
         return self.holds(owner) or f".{place.name}" in self.names_in(type(value_at(owner)).__module__)
 
     def _is_written(self, *names: str) -> bool:
-        texts = [text for texts in self._texts.values() for text in texts]
-        return any(
-            name.lstrip(".") in _usage_in(text).written for name in names for text in texts if name.strip(".()") in text
-        )
+        """Follow a value from name to name, as one cell may bind it, and a later one or a function change it."""
+        reached = [(module, name.lstrip(".")) for module in self._texts for name in names]
+        if any(name in usage.given for module, name in reached for usage in self._usages_of(name, module)):
+            return True
+        seen = set(reached)
+        while reached:
+            module, name = reached.pop()
+            for usage in self._usages_of(name, module):
+                if name in usage.flows.changed:
+                    return True
+                for alias in usage.flows.aliases.get(name, ()):
+                    modules = self._texts if alias.endswith(")") else [module]  # any module may call a function
+                    new = {(each, alias) for each in modules} - seen
+                    seen |= new
+                    reached += new
+        return False
+
+    def _usages_of(self, name: str, module: str) -> list[_TextUsage]:
+        """Parse only the texts that may have a name."""
+        word, _, argument = name.removesuffix(")").partition("(")
+        if argument:
+            word = f"def {word}("
+        return [_usage_in(text) for text in self._texts[module] if word in text]
 
 
 class _TextUsage:
-    """`filled` has each cache with its getter, and each counter with itself. `written`: what is changed otherwise."""
+    """`filled` has each cache with its getter, and each counter with itself."""
 
     def __init__(self, text: str) -> None:
         self.filled: dict[str, str] = {}
@@ -66,7 +85,7 @@ class _TextUsage:
         for node in self._nodes:
             self._note_reset(node)
         functions = [node for node in self._nodes if isinstance(node, Function)]
-        self._uses = {one: set(map(_holder, set(ast.walk(one)) - self._harmless)) for one in functions}
+        self._uses = {function: self._names_used_by(function) for function in functions}
         for function in functions:
             if not SETTER.fullmatch(function.name):
                 self._note_counters(function)
@@ -74,7 +93,11 @@ class _TextUsage:
         for node in self._nodes:
             if isinstance(node, ast.Name) and type(node.ctx) is ast.Store and node not in self._harmless:
                 self.filled.pop(node.id, None)
-        self.written = {name.lstrip(".") for name in self._written()}
+        self.flows = ValueFlows(self._nodes, set(changes_in(self._nodes)) - self._harmless)
+        self.given = set(_given_names(self._nodes))
+
+    def _names_used_by(self, function: Function) -> set[str]:
+        return {holder_of(node) for node in ast.walk(function) if node not in self._harmless}
 
     def _note_reset(self, node: ast.AST) -> None:
         match node:
@@ -89,7 +112,7 @@ class _TextUsage:
         for node in ast.walk(function):
             match node:
                 case ast.AugAssign(target, ast.Add(), ast.Constant(1) | ast.Call(ast.Name("len"))):
-                    name = _holder(target)
+                    name = holder_of(target)
                     if _does_more(function, name) and name not in self._deciding:
                         self.filled[name] = name
                         self._harmless.add(target)
@@ -107,51 +130,30 @@ class _TextUsage:
                 self.filled[name] = f"{function.name}()"
                 self._harmless.add(target)
 
-    def _written(self) -> Iterator[str]:
-        changes = [change for change in changes_in(self._nodes) if change not in self._harmless]
-        changed = {name for change in changes for name in _names_along(change)}
-        yield from changed
-        for node in self._nodes:
-            match node:
-                case ast.Assign([ast.Name(alias)], value) | ast.For(ast.Name(alias), value) if alias in changed:
-                    yield from _names_along(value)
-                case ast.alias(name, str()) | ast.Call(ast.Name("setattr"), [_, ast.Constant(str(name)), _]):
-                    yield name
-                case ast.keyword(str(name), ast.Constant()):  # as in `Settings(level=2)`
-                    yield name
-
 
 _usage_in = lru_cache(maxsize=256)(_TextUsage)
 
 
+def _given_names(nodes: list[ast.AST]) -> Iterator[str]:
+    """Yield the names that may get a value without being the target of an assignment."""
+    for node in nodes:
+        match node:
+            case ast.alias(name, str()) | ast.Call(ast.Name("setattr"), [_, ast.Constant(str(name)), _]):
+                yield from (name, f"{name}()")
+            case ast.keyword(str(name), ast.Constant()):  # as in `Settings(level=2)`
+                yield name
+
+
 def _is_own_name(node: ast.AST) -> bool:
-    return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and _holder(node.value) == "self")
-
-
-def _holder(node: ast.AST) -> str:
-    return next(_names_along(node), "")
-
-
-def _names_along(node: ast.AST) -> Iterator[str]:
-    """Yield `.c`, `.b()`, `.b` and `a` for `a.b(x)[y].c`."""
-    match node:
-        case ast.Name(name):
-            yield name
-        case ast.Attribute(owner, attribute):
-            yield from (f".{attribute}", *_names_along(owner))
-        case ast.Call(called):
-            yield f"{_holder(called)}()"
-            yield from _names_along(called)
-        case ast.Subscript(owner) | ast.Await(owner):
-            yield from _names_along(owner)
+    return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and holder_of(node.value) == "self")
 
 
 def _does_more(function: Function, counter: str) -> bool:
     for node in ast.walk(function):
         match node:
-            case ast.Call(called) if _holder(called) not in _REPORTS:
+            case ast.Call(called) if holder_of(called) not in _REPORTS:
                 return True
-            case ast.Return(value) if value and name_nodes(value) and counter not in map(_holder, ast.walk(value)):
+            case ast.Return(value) if value and name_nodes(value) and counter not in map(holder_of, ast.walk(value)):
                 return True
     return False
 
@@ -168,16 +170,16 @@ def _stores_in(nodes: list[ast.AST]) -> Iterator[tuple[ast.expr, str, list[ast.e
     for node in nodes:
         match node:
             case ast.Call(ast.Attribute(owner, "setdefault") as method, [key, value]):
-                yield method, _holder(owner), [key], value
+                yield method, holder_of(owner), [key], value
             case ast.Assign(targets, value):
                 for target in targets:
-                    yield target, _holder(target), [target.slice] if isinstance(target, ast.Subscript) else [], value
+                    yield target, holder_of(target), [target.slice] if isinstance(target, ast.Subscript) else [], value
 
 
 def _sources(parts: Iterable[ast.AST], nodes: list[ast.AST]) -> set[str]:
     """Return the names in some expressions, and those from which `nodes` compute their variables."""
-    names = {_holder(node) for part in parts for node in ast.walk(part)}
+    names = {holder_of(node) for part in parts for node in ast.walk(part)}
     for target, name, _, value in sorted(_stores_in(nodes), key=lambda store: -store[0].lineno):
         if isinstance(target, ast.Name) and name in names:
-            names.update(map(_holder, ast.walk(value)))
+            names.update(map(holder_of, ast.walk(value)))
     return names
