@@ -166,7 +166,7 @@ class Queue(Run):
             The keys of these cases; for a node that is not a stage, the proposal.
 
         Raises:
-            Refused: If one of `items` has not failed.
+            Refused: If one of `items` has not failed, or has finished a stage with `effects=True` that seems renamed.
         """
         is_keys = isinstance(node, list | tuple | set | int)
         if is_keys or (node in self.cases and node not in self.dag):

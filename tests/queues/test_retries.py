@@ -123,3 +123,28 @@ def test_the_effect_of_a_filter_is_not_repeated_for_a_case_that_it_has_left_out(
     settle(desk)
     retry(desk)
     assert lines(book) == ["logged"]
+
+
+def test_a_retry_does_not_repeat_the_effect_of_a_renamed_stage(lab, book):
+    def version(name, divisor):
+        @hx.node(each="tickets", effects=True, name=name)
+        def pay(ticket, book):
+            write(book, "paid")
+            return ticket
+
+        @hx.node(each=name)
+        def share(amount):
+            return amount / divisor
+
+        return pay, share
+
+    desk = open_desk(lab, book, *version("pay", 0))
+    desk.add({"A": 5})
+    settle(desk)
+    change_to(desk, *version("pay_out", 1))
+    with pytest.raises(hx.Refused, match=r"finished pay, .* new stage pay_out may repeat"):
+        desk.retry()
+    change_to(desk, *version("pay", 1))
+    retry(desk)
+    assert desk.cases["A"].state == "done"
+    assert lines(book) == ["paid"]

@@ -14,7 +14,7 @@ from ..state import RunState
 from ..step import Step
 from ..steps.announced import drop
 from .archive import settled_cases
-from .retries import plan_retry, will_start_over
+from .retries import plan_retry, refusal_to_retry, will_start_over
 from .table import queue_of, waiting_steps
 
 
@@ -84,9 +84,8 @@ def retry(step: Step, m: ms.RetryCases) -> None:
         cases = list(filter(None, map(queue.case, set(m.keys))))
     cases.sort(key=lambda case: case.number)
     for case in cases:
-        if case.state != "failed":
-            text = f"case {case.key!r} is {case.state}, and only a failed case can be retried"
-            return step.reply(Refused(text, rule="case-state", fix="to handle it once more, add it under a new key"))
+        if (refused := refusal_to_retry(step.state, case)) is not None:
+            return step.reply(refused)
     for case in cases:
         keeps, replays = plan_retry(step.state, case)
         step.emit(ev.CaseRetried, key=case.key, by=m.by, keeps=keeps, replays=replays)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from ...base.errors import Refused
 from ...dag.node import NodeSpec
 from ...proposals.tool_call import EarlierCall
 from ...runs.cases import CaseRecord
@@ -34,6 +35,24 @@ def will_start_over(state: RunState, case: CaseRecord) -> bool:
 
 def _with_effects(versions: Iterable[Version]) -> set[str]:
     return {name for version in versions for name, spec in version.dag.nodes.items() if spec.effects}
+
+
+def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
+    """Results are kept by name, and an unmarked effect has no record, so a renamed stage would repeat it."""
+    if case.state != "failed":
+        text = f"case {case.key!r} is {case.state}, and only a failed case can be retried"
+        return Refused(text, rule="case-state", fix="to handle it once more, add it under a new key")
+    stages = set(graph_of(state).stages)
+    finished = _stages_with_effects(state, case).intersection(case.results)
+    removed = finished - stages
+    added = stages.difference(graph_of(state, case.version).stages, case.results)
+    acting = [stage for stage in added if state.dag.nodes[stage].effects]
+    if not removed or not acting:
+        return None
+    old, new = min(removed), min(acting)
+    text = f"case {case.key!r} has finished {old}, which had effects=True, and the new stage {new} may repeat them"
+    fix = f"name that stage {old} again, and retry; or, to run all stages once more, add the case under a new key"
+    return Refused(text, rule="case-state", fix=fix)
 
 
 def plan_retry(state: RunState, case: CaseRecord) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:
