@@ -255,7 +255,9 @@ class _ClientFinder:
                 raise NotRebuildable(f"`{name}` is made in {_title(made_in)}, but changed in {_title(history)}")
         for names in self._namespaces:
             aliases = [name for name, value in list(names.items()) if _globals_of(value) is made_in.names]
-            history = self._recipes_of(names).history if aliases else made_in
+            if not aliases:
+                continue
+            history = self._recipes_of(names).history
             chains = {attribute_chain(target)[:2] for one in history.statements for target in one.changes}
             if any((alias, home.name) in chains for alias in aliases):
                 raise NotRebuildable(f"`{home.name}` is made in {_title(made_in)}, but changed in {_title(history)}")
@@ -353,7 +355,10 @@ def _globals_of(value: Any) -> dict[str, Any] | None:
 
 def _variables_with(wanted: Any, names: dict[str, Any], depth: int) -> Iterator[tuple[str, str]]:
     """Yield the variables that hold a value `depth` levels down, each with the path to it."""
-    for name, value in list(names.items()):
+    variables = list(names.items())
+    if not depth:  # the usual search, which goes through all globals of a large project
+        variables = [(name, value) for name, value in variables if value is wanted]
+    for name, value in variables:
         if not name.startswith("__") and name not in _RESULTS:
             paths = [path for path, part in _parts_of(value, depth) if part is wanted]
             yield from ((name, path) for path in paths[:1])
