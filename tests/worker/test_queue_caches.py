@@ -11,6 +11,18 @@ from tests.worker.test_settings import run_program
 CACHE = "_c = {}\ndef get(k):\n if k not in _c: _c[k] = {'k': k}\n return _c[k]\n"
 COUNTER = "n = 0\ndef work(k):\n global n\n n += 1\n return k\n"
 LAZY = "_c = None\ndef get():\n global _c\n if _c is None: _c = load()\n return _c\n"
+DESK_CLASS = "class Desk:\n def __init__(self): self.row = get(1)\n"
+PROPERTY = """
+class App:
+    def __init__(self): self._c = None
+    @property
+    def config(self):
+        if self._c is None: self._c = {"k": 1}
+        return self._c
+    @property
+    def same(self): return self.config
+app = App()
+"""
 SETTINGS = """
 class Settings:
     def __init__(self): self.dry_run = False
@@ -48,6 +60,11 @@ load = Settings
         (LAZY + SETTINGS, "own.get().go_dry()", ""),
         (LAZY + SETTINGS, "own.get().rehearse()", ""),
         (LAZY + SETTINGS, "own.get().describe()", "_c"),
+        (CACHE + DESK_CLASS, "desk = own.Desk()", "_c"),
+        (CACHE + DESK_CLASS, "own.Desk().row['k'] = 2", ""),
+        (PROPERTY, "own.app.config.get('k')", "._c"),
+        (PROPERTY, "own.app.config['k'] = 2", ""),
+        (PROPERTY, "own.app.same['k'] = 2", ""),
         (CACHE + "def fix(k, v): get(k)['k'] = v", "", ""),
         (CACHE + "def is_known(k): return k in _c", "", ""),
         ("_c = {}\ndef option(k, v=None):\n if v: _c[k] = v\n return _c[k]", "", ""),
@@ -224,3 +241,37 @@ proposal.wait(60)
 found += [case("F2")[0]]
 """
     assert run_program(tmp_path, DESK + program, as_cells=True, workers=1)[0] == [False, True]
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("change", "name"),
+    [("agency.get().dry_run = True", "dry_run"), ("agency.get().go_dry()", "go_dry"), ("settings.go_dry()", "go_dry")],
+)
+def test_a_later_setting_that_cannot_travel_warns_and_its_advice_works(tmp_path, change, name):
+    getter = "import functools\n@functools.cache\ndef get(): return Settings()\n"
+    (tmp_path / "agency.py").write_text(f"{SETTINGS}{getter}mode = ''\ndef flat(no): return [get().dry_run]")
+    program = f"""
+desk = cell()
+settings = agency.get()
+settings.describe()
+# %%
+{change}
+check_quiet()
+# %%
+def configure():
+    agency.get().go_dry()
+
+@hx.node(each="tickets", setup=configure)
+def handle(tickets):
+    return agency.flat(tickets)
+
+[proposal] = cell().inbox()
+proposal.vote(lab.owner.id, "approve")
+proposal.wait(60)
+found = case("F1")
+"""
+    found, warnings = run_program(tmp_path, DESK + program, as_cells=True, workers=1)
+    assert warnings.count(f"settings of agency (get().{name}); set them in a function") == 1
+    assert found == [True]

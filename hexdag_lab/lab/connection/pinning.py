@@ -8,7 +8,7 @@ from ...core.base.errors import Refused
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
-from ...core.runs.surroundings import Surroundings
+from ...core.runs.surroundings import Surroundings, lost_settings
 from ...core.runs.value import Kept
 from ...pickling import module_files
 from ...pickling.settings.caches import ModuleCaches
@@ -61,7 +61,21 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         environment |= {name: value for name, value in now.environment.items() if name in shown}
         pins.setdefault(pin_name(inputs), _pin_surroundings(replace(now, environment=environment), files, caches))
         if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
+            _warn_of_lost(connection, run, first, now, code)
             return inputs
+
+
+def _warn_of_lost(connection: Connection, run: str, first: Surroundings, now: Surroundings, code: bytes) -> None:
+    """A new setting that cannot travel makes no new version, so no worker would ever warn of it."""
+    known = {setting.place for setting in first.assigned if setting.is_lost}
+    lost = [setting.place for setting in now.assigned if setting.is_lost and setting.by_program]
+    new = [place for place in lost if place not in known and place.package.encode() in code]
+    if new and not _runs_in_this_process(connection):
+        connection.surroundings.tell(run, lost_settings(new))
+
+
+def _runs_in_this_process(connection: Connection) -> bool:
+    return connection.leads and any(worker.id == "inline" for worker in connection.client.workers())
 
 
 def _without_caches(files: drift.ModuleSources, caches: ModuleCaches) -> dict[str, module_files.ModuleFile]:

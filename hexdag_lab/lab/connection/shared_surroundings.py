@@ -12,7 +12,7 @@ import threading
 import time
 import warnings
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -92,9 +92,13 @@ class SharedSurroundings:
             )
             self.show()
         if shared is not None and (notices := list(context_notices())):
-            self._pending.extend((run, notice) for notice in notices)
-            self.show()
+            self.tell(run, notices)
         return shared is not None
+
+    def tell(self, run: str, notices: Iterable[RunNotice]) -> None:
+        """Show notices that this process has found itself."""
+        self._pending.extend((run, notice) for notice in notices)
+        self.show()
 
     def update(self, run: str) -> None:
         """Share the current surroundings with a run that was started or attached here."""

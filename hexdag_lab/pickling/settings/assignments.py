@@ -26,9 +26,10 @@ from ...core.dag.code.identity.clients.history import texts_of
 from ...core.dag.code.own_code import THIS, is_library_file
 from ...core.runs.settings import SettingPlace
 from . import effects
+from .call_state import SETTER
 from .effects import CALLED, COMPUTED, Chain, CodeEffects
 from .library_globals import home_of, is_vendored
-from .origins import NameOrigins, absolute_place
+from .origins import NameOrigins, absolute_place, is_cached_result
 from .setters import effect_of
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, value_at
 
@@ -246,9 +247,16 @@ class Assignments:
         """Search a function of the user's, or note one that configures a library.
 
         If it is a class, `methods` are those that the same code may call on the new object."""
-        if CALLED in call.path or call.in_place:
+        if call.in_place:
+            return
+        if CALLED in call.path:
+            index = call.path.index(CALLED)
+            if getter := self._locate(Chain(call.root, call.path[:index]), scope):
+                self._note_cached_setter(getter.below(*call.path[index:]), scope, runner)
             return
         place = self._locate(call, scope)
+        if place is not None:
+            self._note_cached_setter(place, scope, runner)
         if place is not None and place.module != _PROGRAM and place.module not in self._own:
             if place.path:
                 self._note_library_call(place, call, runner)
@@ -271,6 +279,14 @@ class Assignments:
                 if type(method := inspect.getattr_static(function, name, None)) is FunctionType:
                     given = arguments if name == "__init__" else {}
                     self._add_call(MethodType(method, function), instance, given, runner)
+
+    def _note_cached_setter(self, call: SettingPlace, scope: _SettingsScope, runner: str) -> None:
+        """Note `get_settings().go_dry()`. What `functools.cache` holds cannot travel, so a worker warns of it."""
+        if call.module not in self._own or call.module == scope.names.get("__name__") or not is_cached_result(call):
+            return
+        classes = [value for value in vars(self._own[call.module]).copy().values() if issubclass(type(value), type)]
+        if any(_only_assigns(inspect.getattr_static(kind, call.name, None)) for kind in classes):
+            self._note(call, runner)
 
     def _note_library_call(self, place: SettingPlace, call: Chain, runner: str) -> None:
         """Note where a call has put its settings, or else the call itself, of which a worker warns."""
@@ -342,6 +358,15 @@ def _peek(value: Any, place: SettingPlace) -> Any:
         else:
             value = attribute
     return value
+
+
+def _only_assigns(method: Any) -> bool:
+    """A method that does other work too may just count its calls."""
+    if type(method) is not FunctionType:
+        return False
+    body = effects.of_function(method.__code__)
+    assigns = any(change.root == "self" for change in body.changes)
+    return assigns and (SETTER.fullmatch(body.name) is not None or not (body.calls or body.returns))
 
 
 def _entries_for(function: Any, keywords: tuple[str | None, ...]) -> list[SettingPlace]:

@@ -17,7 +17,7 @@ from ...core.runs.settings import SettingPlace
 from .call_state import SETTER
 from .effects import lazy_names
 from .library_globals import is_vendored
-from .value_flows import ValueFlows, holder_of
+from .value_flows import ValueFlows, holder_of, result_of
 from .values import attributes_of, value_at
 
 _EMPTY = re.compile(r"0|None|\{('\w+': 0(, )?)*\}|(collections\.)?(dict|OrderedDict|Counter|defaultdict)\((int)?\)")
@@ -59,8 +59,8 @@ class ModuleCaches:
                 if name in usage.flows.changed:
                     return True
                 for alias in usage.flows.aliases.get(name, ()):
-                    modules = self._texts if alias.endswith(")") else [module]  # any module may call a function
-                    new = {(each, alias) for each in modules} - seen
+                    modules = [module] if alias.isidentifier() else self._texts  # only variables stay in their module
+                    new = {(each, alias.lstrip(".")) for each in modules} - seen
                     seen |= new
                     reached += new
         return False
@@ -93,8 +93,10 @@ class _TextUsage:
         for node in self._nodes:
             if isinstance(node, ast.Name) and type(node.ctx) is ast.Store and node not in self._harmless:
                 self.filled.pop(node.id, None)
-        self.flows = ValueFlows(self._nodes, set(changes_in(self._nodes)) - self._harmless)
-        self.given = set(_given_names(self._nodes))
+        changes = set(changes_in(self._nodes)) - self._harmless
+        self.flows = ValueFlows(self._nodes, changes)
+        self.given = {holder_of(change).lstrip(".") for change in changes}
+        self.given.update(_given_names(self._nodes))
 
     def _names_used_by(self, function: Function) -> set[str]:
         return {holder_of(node) for node in ast.walk(function) if node not in self._harmless}
@@ -127,7 +129,7 @@ class _TextUsage:
                 continue
             is_given = (_sources([value], nodes) & parameters) - _sources(key, nodes)
             if not is_given and name in _sources(returned, nodes) and (key or name.lstrip(".") in self._lazy):
-                self.filled[name] = f"{function.name}()"
+                self.filled[name] = result_of(function)
                 self._harmless.add(target)
 
 

@@ -14,11 +14,17 @@ from ...core.dag.code.syntax import Function
 
 
 class ValueFlows:
-    """`aliases` has the names that may hold the value of a name, or a part of it. `changed`: those in `changes`."""
+    """The flows in the nodes of one text.
+
+    Attributes:
+        aliases: For each name, the names that may hold its value, or a part of it.
+        changed: The names whose values are changed in place by `changes`.
+    """
 
     def __init__(self, nodes: Iterable[ast.AST], changes: set[ast.expr]) -> None:
         self.aliases = defaultdict[str, set[str]](set)
-        self.changed = {name.lstrip(".") for change in changes for name in names_along(change)}
+        owners = [change.value for change in changes if isinstance(change, ast.Attribute | ast.Subscript)]
+        self.changed = {name.lstrip(".") for owner in owners for name in names_along(owner)}
         for node in nodes:
             for value, alias in _passed_on(node):
                 self._note(names_along(value), alias)
@@ -27,7 +33,7 @@ class ValueFlows:
 
     def _note(self, names: Iterable[str], alias: str) -> None:
         for name in names:
-            self.aliases[name.lstrip(".")].add(alias.lstrip("."))
+            self.aliases[name.lstrip(".")].add(alias)
 
     def _note_function(self, function: Function, changes: set[ast.expr]) -> None:
         given = {node.arg: f"{function.name}(…)" for node in ast.walk(function.args) if isinstance(node, ast.arg)}
@@ -36,7 +42,7 @@ class ValueFlows:
             if node in changes:
                 self.changed.update(given[name] for name in names_along(node) if name in given)
             if isinstance(node, ast.Return) and node.value:
-                self._note(names_along(node.value), f"{function.name}()")
+                self._note(names_along(node.value), result_of(function))
             for value, alias in _passed_on(node):
                 self._note([given[name] for name in names_along(value) if name in given], alias)
 
@@ -60,7 +66,7 @@ def _passed_on(node: ast.AST) -> Iterator[tuple[ast.expr, str]]:
 
 def _bindings(target: ast.expr, value: ast.expr) -> Iterator[tuple[ast.expr, str]]:
     for name in _parts_of(target):
-        if not isinstance(name, ast.Subscript):
+        if isinstance(name, ast.Name | ast.Attribute):
             yield from ((part, holder_of(name)) for part in _parts_of(value))
 
 
@@ -71,6 +77,11 @@ def _parts_of(node: ast.expr) -> list[ast.expr]:
         case ast.IfExp(_, first, second):
             return [first, second]
     return [node]
+
+
+def result_of(function: Function) -> str:
+    is_property = any(holder_of(decorator).endswith("property") for decorator in function.decorator_list)
+    return f".{function.name}" if is_property else f"{function.name}()"
 
 
 def holder_of(node: ast.AST) -> str:
