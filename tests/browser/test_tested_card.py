@@ -9,11 +9,16 @@ from playwright.sync_api import expect
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ToolCall
 from tests.model_calls.billing import ask, body_of
+from tests.queues.test_funded_tests import poor_desk
+from tests.queues.test_past_cases import book as book
+from tests.queues.test_past_cases import lab as lab
+from tests.queues.test_past_cases import model as model
+from tests.queues.test_past_cases import propose, solver
 from tests.queues.test_tested_proposals import answer_to, refund
 from tests.queues.test_tested_proposals import shop as shop
 from tests.queues.walking import ME
 
-from .conftest import Serving
+from .conftest import PHONE, Serving
 
 pytestmark = pytest.mark.timeout(240)
 
@@ -55,4 +60,18 @@ def test_a_proposal_is_tested_after_a_warning_and_its_cases_are_read_side_by_sid
         page.get_by_role("button", name="Approve").click()
         expect(page.locator(".outlook")).to_contain_text("as v2")
         expect(test).to_have_attribute("data-status", "ended")
+        assert pages.errors == []
+
+
+def test_the_card_warns_before_a_test_that_the_budget_cannot_pay_for(lab, model, book, pages):
+    proposal = propose(poor_desk(lab, model, book), solver("strict"))
+    with closing(Serving(lab, {"t": ME})) as serving:
+        page = pages.open(f"{serving.address}?token=t&page=Review&proposal={proposal.id}", **PHONE)
+        test = page.get_by_role("region", name="Test", exact=True)
+        test.get_by_role("button", name="Test on 12 past cases").click(timeout=90_000)
+        expect(test.get_by_role("alert")).to_contain_text("can spend only $0.22")
+        assert proposal.last_test is None
+        test.get_by_role("button", name="Test anyway").click()
+        expect(test).to_have_attribute("data-status", "ended", timeout=90_000)
+        expect(test).to_contain_text("not checked")
         assert pages.errors == []
