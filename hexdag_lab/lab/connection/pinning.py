@@ -51,15 +51,18 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         pins[FIRST] = replace(first, modules=module_files.dumps(first_files))
 
         files = _without_caches(drift.files_now(first_files, now), caches)
-        code = drift.searchable(codes, files_in(codes) | files)
+        used = files_in(codes) | files
+        code = drift.searchable(codes, used)
+        pinned = _pin_surroundings(now, files, caches, used)
         lines = [*drift.process_changes(first, now, code), *drift.module_changes(first_files, files, now)]
+        lines += drift.changes_outside_state(first, pinned, used)
         inputs = {SETTINGS: shipping.keep("\n".join(lines))} if lines else {}
 
         # Only the variables that the proposal shows may change.
         shown = drift.changed_variables(first, now, code)
         environment = {name: value for name, value in first.environment.items() if name not in shown}
         environment |= {name: value for name, value in now.environment.items() if name in shown}
-        pins.setdefault(pin_name(inputs), _pin_surroundings(replace(now, environment=environment), files, caches))
+        pins.setdefault(pin_name(inputs), replace(pinned, environment=environment))
         if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
             _warn_of_lost(connection, run, first, now, code)
             return inputs
@@ -83,15 +86,16 @@ def _without_caches(files: drift.ModuleSources, caches: ModuleCaches) -> dict[st
     return {name: file._replace(state=without(name, file.state, caches.holds)) for name, file in files.items()}
 
 
-def _pin_surroundings(now: Surroundings, files: drift.ModuleSources, caches: ModuleCaches) -> Surroundings:
-    # The plain state of any other module comes with the node that first uses it.
-    assigned = [
-        setting
-        for setting in now.assigned
-        if not setting.is_own
-        or setting.needs_own_worker
-        or (setting.place.module in files and not caches.holds(setting.place))
-    ]
+def _pin_surroundings(
+    now: Surroundings, files: drift.ModuleSources, caches: ModuleCaches, used: drift.ModuleSources | None = None
+) -> Surroundings:
+    # The plain state of any other module comes with the node that first uses it, but not what that state lacks.
+    outside = set(drift.outside_state(now.assigned, used or {}))
+    assigned = []
+    for setting in now.assigned:
+        is_used = setting.place.module in files or setting in outside
+        if not setting.is_own or setting.needs_own_worker or (is_used and not caches.holds(setting.place)):
+            assigned.append(setting)
     return replace(now, assigned=tuple(assigned), modules=module_files.dumps(files), defaults=drift.library_defaults())
 
 

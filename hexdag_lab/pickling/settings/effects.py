@@ -7,6 +7,7 @@ import inspect
 import re
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
+from itertools import filterfalse
 from types import CodeType
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ from .call_state import SETTER
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`
 COMPUTED = "setattr"  #: the step of an attribute whose name the text does not tell
 MODULE = "module "  #: begins the root of a chain that starts at a module, and not at a variable
+_REPORTS = ("print", "debug", "info", "warning")
 _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
 
 
@@ -194,7 +196,7 @@ class CodeEffects:
 
 
 def _patched_by(patcher: ast.expr) -> Chain | None:
-    """Return what a `mock.patch` or `mock.patch.object` replaces."""
+    """Return what a `mock.patch`, `patch.object` or `patch.dict` changes."""
     match patcher:
         case ast.Call(called, [ast.Constant(str(target)), *_]) if _last_name(called) == "patch":
             module, *path = target.split(".")
@@ -203,6 +205,9 @@ def _patched_by(patcher: ast.expr) -> Chain | None:
             _last_name(called) == "patch"
         ):
             return _chain(ast.Attribute(owner, name, ast.Store()))
+        case ast.Call(ast.Attribute(called, "dict"), [owner, *_]) if _last_name(called) == "patch":
+            chain = _chain(owner) or _patched_by(ast.Call(called, [owner], []))  # or by its dotted name
+            return chain and chain._replace(in_place=True)
     return None
 
 
@@ -251,7 +256,7 @@ def lazy_names(text: str) -> frozenset[str]:
     filled = {function: set(_filled_by(function)) for function in functions}
     by_name = {function.name: names for function, names in filled.items()}
     lazy = set[str]()
-    for function in functions:
+    for function in filterfalse(_is_switch, functions):
         lazy.update(_ticked_off_by(function))
         nodes = list(ast.walk(function))
         tested = {_last_name(part) for node in nodes if isinstance(node, ast.If) for part in ast.walk(node.test)}
@@ -260,6 +265,19 @@ def lazy_names(text: str) -> frozenset[str]:
             if names & tested:
                 lazy |= names
     return frozenset(lazy)
+
+
+def _is_switch(function: Function) -> bool:
+    """Return whether a function only sets flags, as in `if not dry_run: dry_run = True`, so it prepares nothing."""
+    for node in ast.walk(function):
+        match node:
+            case ast.Call(called) if _last_name(called) not in _REPORTS:
+                return False
+            case ast.Assign([ast.Name() | ast.Attribute(ast.Name("self"))], ast.Constant(bool())):
+                pass
+            case ast.Assign() | ast.AnnAssign() | ast.AugAssign() | ast.Import() | ast.ImportFrom() | ast.Await():
+                return False
+    return True
 
 
 def _ticked_off_by(function: Function) -> set[str]:
@@ -274,7 +292,7 @@ def _ticked_off_by(function: Function) -> set[str]:
             case ast.Expr(ast.Call(ast.Attribute(collection, "add" | "append"))):
                 extended.add(_last_name(collection))
             case ast.Expr(ast.Call(called)):
-                does_work |= _last_name(called) not in ("print", "debug", "info", "warning")
+                does_work |= _last_name(called) not in _REPORTS
     return {name for name in tested & extended if does_work and name.startswith("_")}
 
 

@@ -121,6 +121,25 @@ def module_changes(
                 yield _line(str(place), shown_value(place.name, value))
 
 
+def outside_state(settings: Iterable[AssignedSetting], files: ModuleSources) -> Iterator[AssignedSetting]:
+    """Yield the plain settings that the state of their module lacks, such as an entry of a `ConfigParser`."""
+    for setting in settings:
+        place = setting.place
+        if setting.data and not setting.needs_own_worker and place.module in files:
+            state = module_state.values_in(files[place.module].text, files[place.module].state)
+            if not any(place.path[: len(path)] == path for path in state):
+                yield setting
+
+
+def changes_outside_state(old: Surroundings, now: Surroundings, files: ModuleSources) -> Iterator[str]:
+    """Yield a line for each such setting that differs."""
+    before = {setting.place: setting.shown for setting in outside_state(old.assigned, files)}
+    after = {setting.place: setting.shown for setting in outside_state(now.assigned, files)}
+    for place in sorted(before | after, key=str):
+        if before.get(place) != after.get(place) and place.module in sys.modules:
+            yield _line(str(place), after.get(place, _UNSET))
+
+
 def _line(name: str, value: str) -> str:
     if len(value) > MAX_SHOWN:
         value = f"{value[:MAX_SHOWN]}… ({_digest(value.encode())})"
