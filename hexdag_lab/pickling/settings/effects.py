@@ -273,6 +273,8 @@ def _is_switch(function: Function) -> bool:
         match node:
             case ast.Call(called) if _last_name(called) not in _REPORTS:
                 return False
+            case ast.Return(ast.expr()) | ast.Yield() | ast.Raise():  # as in `if is_first_use(): connect()`
+                return False
             case ast.Assign([ast.Name() | ast.Attribute(ast.Name("self"))], ast.Constant(bool())):
                 pass
             case ast.Assign() | ast.AnnAssign() | ast.AugAssign() | ast.Import() | ast.ImportFrom() | ast.Await():

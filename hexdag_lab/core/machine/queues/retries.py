@@ -49,7 +49,8 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     acting = [stage for stage in added if state.dag.nodes[stage].effects]
     if not removed or not acting:
         return None
-    old, new = min(removed), min(acting)
+    old = min(removed)
+    new = min(acting)
     text = f"case {case.key!r} has finished {old}, which had effects=True, and the new stage {new} may repeat them"
     fix = f"name that stage {old} again, and retry; or, to run all stages once more, add the case under a new key"
     return Refused(text, rule="case-state", fix=fix)
