@@ -18,7 +18,7 @@ SURFACES = [  # the oldest first; each has the commands that are new or have cha
     RELEASED / "078832d" / "surface-c121443.json",
     *(
         RELEASED / name / "surface.json"
-        for name in ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc", "16c143a2")
+        for name in ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc", "16c143a2", "50d34565")
     ),
 ]
 
