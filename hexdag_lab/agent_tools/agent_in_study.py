@@ -6,10 +6,11 @@ from dataclasses import replace
 from functools import wraps
 from typing import Any
 
-from ..core.machine.studies.evolve_studies import study_of
-from ..core.machine.studies.experiments import barred, halted
-from ..lab.lab import connection_of, lab_for_tools
-from ..lab.study.study import Study
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.experiments import barred, halted
+from hexdag_lab.lab.lab import connection_of, lab_for_tools
+from hexdag_lab.lab.study.study import Study
+
 from . import study_tools
 from .pages import Wait
 from .toolbox import Toolbox

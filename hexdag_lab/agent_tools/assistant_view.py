@@ -11,23 +11,24 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from ..core.base.data_secrets import masked_data
-from ..core.base.errors import HexdagError
-from ..core.base.persistent.overlay import Overlay
-from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
-from ..core.machine import events as ev
-from ..core.machine.explain.stage_progress import failed_cases
-from ..core.machine.explain.story import story
-from ..core.machine.explain.why import why
-from ..core.machine.queues.table import is_stage
-from ..core.machine.state import RunState
-from ..core.runs.items import NO_ITEMS
-from ..core.runs.run import Failure, NodeState
-from ..lab import Run
-from ..runtime.publish.run_view import Read, RunView
-from ..worker.metrics import VALUE
-from ..worker.results.masks import environment_secrets
-from ..worker.results.preview import TEXT, Preview, parts_of, preview_of
+from hexdag_lab.core.base.data_secrets import masked_data
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.explain.stage_progress import failed_cases
+from hexdag_lab.core.machine.explain.story import story
+from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.items import NO_ITEMS
+from hexdag_lab.core.runs.run import Failure, NodeState
+from hexdag_lab.lab import Run
+from hexdag_lab.runtime.publish.run_view import Read, RunView
+from hexdag_lab.worker.metrics import VALUE
+from hexdag_lab.worker.results.masks import environment_secrets
+from hexdag_lab.worker.results.preview import TEXT, Preview, parts_of, preview_of
+
 from .fixes import FIXES
 
 #: a word that marks the key of a dict as the name of a metric

@@ -8,17 +8,17 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator, Mapping
 
-from ..agents.prompt_context import framed, framed_whole
-from ..core.base.errors import HexdagError
-from ..core.base.secrets import masked_text
-from ..core.base.wording import counted, dollars
-from ..core.evidence.case_summary import CasesSummary
-from ..core.machine.case_tests.review import ended_test
-from ..runtime.agents.prompts import find_bad_cases
-from ..runtime.publish.call_context import actions_in, conversation_in, is_private_stage
-from ..runtime.publish.cases import Case
-from ..runtime.publish.run_view import RunView
-from ..runtime.publish.tested_cases import tested_case
+from hexdag_lab.agents.prompt_context import framed, framed_whole
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.case_tests.review import ended_test
+from hexdag_lab.runtime.agents.prompts import find_bad_cases
+from hexdag_lab.runtime.publish.call_context import actions_in, conversation_in, is_private_stage
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.tested_cases import tested_case
 
 MAX_BAD = 12  #: cases in a prompt
 MAX_GOOD = 3

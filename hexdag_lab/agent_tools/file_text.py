@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ..agents.prompt_context import framed_lines
-from ..core.base.wording import counted, first_lines, listed, shortened
-from ..core.dag.cells import cells_text
-from ..core.dag.code.packages import not_installed
-from ..core.dag.code.secrets import masked_code
-from ..core.evidence.finding import worst_first
-from ..core.studies.file_plan import FilePlan, TableColumn
+from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.core.base.wording import counted, first_lines, listed, shortened
+from hexdag_lab.core.dag.cells import cells_text
+from hexdag_lab.core.dag.code.packages import not_installed
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.finding import worst_first
+from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
+
 from .pages import WHOLE
 
 MAX_COLUMNS = 100  #: of one role that are named

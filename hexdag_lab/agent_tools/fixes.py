@@ -6,9 +6,9 @@ agent gets the fix from there. A rule whose own fix needs neither Python nor a t
 
 from __future__ import annotations
 
-from ..core.base.errors import HexdagError, Refused, UnknownNode, parts_of
-from ..core.machine.proposals.apply_proposal import why_and_check
-from ..core.proposals.proposal import Proposal
+from hexdag_lab.core.base.errors import HexdagError, Refused, UnknownNode, parts_of
+from hexdag_lab.core.machine.proposals.apply_proposal import why_and_check
+from hexdag_lab.core.proposals.proposal import Proposal
 
 _OWNER = "only the lab's owner can change that: tell the person you work for"
 _EDIT = "use `edit` with code=, params= or remove=, which also changes nodes that run or have finished"

@@ -13,11 +13,20 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, ClassVar
 
-from ..agents.model_config import ContextFull, ConversationEnd, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
-from ..core.runs.agent_calls import CallOutcome
-from ..core.studies.terms import parent_of
-from ..lab.lab import connection_of
-from ..lab.study.study import Study
+from hexdag_lab.agents.model_config import (
+    ContextFull,
+    ConversationEnd,
+    Mind,
+    ModelQuestion,
+    ModelTool,
+    NoAnswer,
+    ToolImage,
+)
+from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.study.study import Study
+
 from .agent_in_study import INSTRUCTIONS, AgentInStudy
 from .toolbox import Toolbox
 from .tools import call
@@ -107,7 +116,7 @@ class _Work:
             await asyncio.sleep(min(left, POLL_INTERVAL))
 
     async def _converse(self) -> ConversationEnd:
-        from ..agents.model_client import converse  # takes seconds to import, and may not be installed
+        from hexdag_lab.agents.model_client import converse  # takes seconds to import, and may not be installed
 
         goal = f"Goal: {self._mind.goal}\n\n" if self._mind.goal else ""
         # Calls are journaled in the run, so that the agent's limits and the run's budget count them.

@@ -9,13 +9,14 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Literal
 
-from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
-from ..core.base.wording import and_more
-from ..core.machine.explain.outdated import outdated
-from ..core.machine.queues.table import is_stage
-from ..lab import Run
-from ..worker.failures import shortened
-from ..worker.results.preview import Preview, parts_of
+from hexdag_lab.agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
+from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.lab import Run
+from hexdag_lab.worker.failures import shortened
+from hexdag_lab.worker.results.preview import Preview, parts_of
+
 from .assistant_view import AssistantView
 from .source_text import function_text
 

@@ -4,23 +4,24 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ..agents.prompt_context import framed, framed_lines
-from ..core.base.wording import first_few
-from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
-from ..core.dag.conflict import Conflict
-from ..core.machine.case_tests.review import REVIEWER, ended_test, requests_for
-from ..core.machine.explain.conversation import previous, rivals, thread
-from ..core.machine.explain.diffs import revision_diff
-from ..core.machine.proposals.tool_voters import visible_to
-from ..core.machine.queues.table import is_stage
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal, ProposalState
-from ..core.runs.metrics import objective_of
-from ..core.runs.run import SETTLED, NodeState
-from ..core.votes.ballot import Ballot, Choice
-from ..runtime.publish.receipts import receipt
-from ..runtime.publish.results_shown import Receipt
-from ..runtime.publish.run_view import RunView
+from hexdag_lab.agents.prompt_context import framed, framed_lines
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine.case_tests.review import REVIEWER, ended_test, requests_for
+from hexdag_lab.core.machine.explain.conversation import previous, rivals, thread
+from hexdag_lab.core.machine.explain.diffs import revision_diff
+from hexdag_lab.core.machine.proposals.tool_voters import visible_to
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.metrics import objective_of
+from hexdag_lab.core.runs.run import SETTLED, NodeState
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.runtime.publish.receipts import receipt
+from hexdag_lab.runtime.publish.results_shown import Receipt
+from hexdag_lab.runtime.publish.run_view import RunView
+
 from .fixes import why_of
 from .pages import WHOLE
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 
-from ..agents.prompt_context import framed_lines
-from ..core.base.errors import Refused
-from ..core.base.wording import shortened
-from ..lab.study.experiment import Experiment
-from ..lab.study.study import Study
-from ..lab.study.wrong_rows import WrongRow
+from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.lab.study.wrong_rows import WrongRow
+
 from .pages import WHOLE
 
 MAX_IN_BRIEF = 10  #: rows in the answer of `study`

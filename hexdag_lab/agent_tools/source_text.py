@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
 
-from ..agents.prompt_context import framed_lines
-from ..core.base.errors import Refused
-from ..core.dag.code.display.hidden import HIDDEN, Hidden, withheld
-from ..core.dag.code.secrets import masked, masked_code
-from ..core.dag.code.source.definitions import Definition, GlobalName, file_text, needed
-from ..core.dag.code.source.text_nodes import is_text, own_params, undecorated
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..lab import Run
-from ..lab.source_change import source_of
-from ..lab.study.changes import offered_names, withheld_in
-from ..lab.study.experiment import Experiment
-from ..lab.study.study import Study
-from ..runtime.artifacts.shipping import Shipping
+from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.display.hidden import HIDDEN, Hidden, withheld
+from hexdag_lab.core.dag.code.secrets import masked, masked_code
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, file_text, needed
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.source_change import source_of
+from hexdag_lab.lab.study.changes import offered_names, withheld_in
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .file_text import code_text
 from .pages import WHOLE
 from .study_text import changeable, scored_nodes

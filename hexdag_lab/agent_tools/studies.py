@@ -6,18 +6,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from types import MappingProxyType
 
-from ..core.base.errors import Refused
-from ..core.base.wording import listed
-from ..core.dag.code.display.hidden import Hidden
-from ..core.dag.code.source.definitions import Definition, GlobalName
-from ..core.dag.dag import Dag
-from ..core.machine.studies.experiments import barred
-from ..core.machine.studies.withheld import Withheld, holdout_only
-from ..core.studies.terms import StudyTerms, is_study, parent_of
-from ..lab import Lab, Run
-from ..lab.lab import connection_of
-from ..lab.run_index import GOING_ON, RunRow, run_rows
-from ..lab.study.study import Study
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.display.hidden import Hidden
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.studies.experiments import barred
+from hexdag_lab.core.machine.studies.withheld import Withheld, holdout_only
+from hexdag_lab.core.studies.terms import StudyTerms, is_study, parent_of
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.run_index import GOING_ON, RunRow, run_rows
+from hexdag_lab.lab.study.study import Study
 
 
 def open_studies(lab: Lab, agent: str) -> list[Study]:

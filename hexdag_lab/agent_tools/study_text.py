@@ -9,33 +9,34 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
-from ..agents.prompt_context import framed, framed_lines
-from ..core.base.safe_text import safe_line
-from ..core.base.wording import listed, span
-from ..core.dag.cells import CELLS
-from ..core.dag.code.secrets import masked
-from ..core.dag.code.source.text_nodes import own_params
-from ..core.dag.dag import Dag
-from ..core.dag.node import SOURCE
-from ..core.dag.regions import tidying_in
-from ..core.evidence.finding import findings_in
-from ..core.machine.explain.diffs import experiment_diff
-from ..core.machine.studies.control import control_finding
-from ..core.machine.studies.evolve_studies import study_of
-from ..core.machine.studies.intervening import describe_flags, why_excluded
-from ..core.machine.studies.notes import latest_notes
-from ..core.machine.studies.scope import chain, readable
-from ..core.machine.studies.state import StudyState
-from ..core.runs.experiment import CONTROL
-from ..core.runs.run import NodeState
-from ..core.studies.terms import StudyTerms
-from ..lab.source_change import stored_functions
-from ..lab.study.changes import withheld_in
-from ..lab.study.experiment import Experiment
-from ..lab.study.study import Study
-from ..runtime.artifacts.shipping import Shipping
-from ..worker.failures import last_own_line, shortened
-from ..worker.results.preview import Preview, parts_of
+from hexdag_lab.agents.prompt_context import framed, framed_lines
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed, span
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import SOURCE
+from hexdag_lab.core.dag.regions import tidying_in
+from hexdag_lab.core.evidence.finding import findings_in
+from hexdag_lab.core.machine.explain.diffs import experiment_diff
+from hexdag_lab.core.machine.studies.control import control_finding
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.intervening import describe_flags, why_excluded
+from hexdag_lab.core.machine.studies.notes import latest_notes
+from hexdag_lab.core.machine.studies.scope import chain, readable
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import CONTROL
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.lab.source_change import stored_functions
+from hexdag_lab.lab.study.changes import withheld_in
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.worker.failures import last_own_line, shortened
+from hexdag_lab.worker.results.preview import Preview, parts_of
+
 from .assistant_view import pictures_in
 from .file_text import file_errors, file_findings, file_inputs, file_rules
 from .pages import WHOLE

@@ -12,20 +12,21 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 
-from ..agents.prompt_context import framed_lines
-from ..core.base.errors import DagError, HexdagError, NotAllowed, Refused
-from ..core.base.wording import number
-from ..core.dag.cells import CELLS
-from ..core.dag.regions import regions_in
-from ..core.machine.state import RunState
-from ..core.machine.studies.evolve_studies import study_of
-from ..core.machine.studies.fits import fits_of
-from ..core.runs.experiment import BASELINE
-from ..core.runs.run import NodeState
-from ..lab.lab import connection_of
-from ..lab.study.builders import Submission
-from ..lab.study.experiment import Experiment
-from ..lab.study.study import Study
+from hexdag_lab.agents.prompt_context import framed_lines
+from hexdag_lab.core.base.errors import DagError, HexdagError, NotAllowed, Refused
+from hexdag_lab.core.base.wording import number
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import regions_in
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.fits import fits_of
+from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.study.builders import Submission
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+
 from . import row_text, study_text
 from .fixes import problem_of
 from .pages import WHOLE, Wait

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from ..core.base.errors import Refused
-from ..core.base.wording import listed, shortened
-from ..core.dag.regions import RegionKey
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.dag.regions import RegionKey
 
 MAX_QUOTE_LENGTH = 60
 

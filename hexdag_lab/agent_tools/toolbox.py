@@ -21,35 +21,44 @@ from typing import Annotated, Any
 
 from pydantic import Field, ValidationError
 
-from ..agents.answers import ADD, BallotAnswer, change_form, change_of
-from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, operation_doc, proposal_text
-from ..core.base.errors import DagError, HexdagError, Refused
-from ..core.base.frozen import FrozenDict
-from ..core.base.limits import MOST_CALLS, RateLimit
-from ..core.base.wording import counted
-from ..core.dag.changeset import Changeset, Handling
-from ..core.dag.code.display.hidden import HIDDEN
-from ..core.machine.explain.diffs import versions_diff
-from ..core.machine.proposals.electorate import may_vote
-from ..core.machine.proposals.tool_voters import visible_to
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import terms_of
-from ..core.proposals.proposal import ProposalState, made_by, run_of
-from ..core.proposals.tool_call import unread_call
-from ..core.runs.metrics import objective_of
-from ..core.studies.terms import parent_of
-from ..core.votes.ballot import Ballot
-from ..lab import Lab, ProposalHandle, Run
-from ..lab.agents.invitation import Guest, shared_catalog
-from ..lab.lab import connection_of
-from ..lab.question import QuestionHandle
-from ..lab.run_index import GOING_ON
-from ..lab.source_change import TextEditor, stored_functions
-from ..lab.study.study import Study
-from ..runtime.agents.prompts import change_prompts, find_prompts
-from ..runtime.publish.call_context import why_call_is_private
-from ..runtime.publish.results_shown import Receipt
-from ..worker.question_node import question as ask_node
+from hexdag_lab.agents.answers import ADD, BallotAnswer, change_form, change_of
+from hexdag_lab.agents.prompt_context import (
+    TOKENS,
+    brief,
+    framed,
+    framed_lines,
+    neighbourhood,
+    operation_doc,
+    proposal_text,
+)
+from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.limits import MOST_CALLS, RateLimit
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code.display.hidden import HIDDEN
+from hexdag_lab.core.machine.explain.diffs import versions_diff
+from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.proposals.tool_voters import visible_to
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.proposals.proposal import ProposalState, made_by, run_of
+from hexdag_lab.core.proposals.tool_call import unread_call
+from hexdag_lab.core.runs.metrics import objective_of
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.lab import Lab, ProposalHandle, Run
+from hexdag_lab.lab.agents.invitation import Guest, shared_catalog
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.question import QuestionHandle
+from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.lab.source_change import TextEditor, stored_functions
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
+from hexdag_lab.runtime.publish.call_context import why_call_is_private
+from hexdag_lab.runtime.publish.results_shown import Receipt
+from hexdag_lab.worker.question_node import question as ask_node
+
 from .assistant_view import AssistantView
 from .case_text import bad_cases_text, prompts_text, tested_text
 from .fixes import FIXES, problem_of, why_of, with_fix

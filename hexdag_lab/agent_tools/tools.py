@@ -23,7 +23,8 @@ from typing import Any, NamedTuple, get_type_hints
 
 from pydantic import BaseModel, ConfigDict, ValidationError, create_model
 
-from ..core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.errors import HexdagError, Refused
+
 from . import study_tools, team_tools
 from .fixes import problem_of
 from .pages import Wait, as_text, compact, page_of, size_of

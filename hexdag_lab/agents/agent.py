@@ -19,12 +19,12 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Any, NamedTuple
 
-from ..core.base.errors import NotAllowed
-from ..core.dag.changeset import Changeset
-from ..core.dag.dag import Dag
-from ..core.dag.node import Node, NodeSpec
-from ..core.machine.execution.holds import is_about_nodes
-from ..core.votes.agent import Caps, Role, RoleName, event_patterns, key_of, weight_of
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.machine.execution.holds import is_about_nodes
+from hexdag_lab.core.votes.agent import Caps, Role, RoleName, event_patterns, key_of, weight_of
 
 ENDS_OF_NODES = ("NodeSucceeded", "NodeReused", "NodeFailed", "NodeSkipped")  #: the events of `holds=True`
 

@@ -14,10 +14,11 @@ from typing import Annotated, Any, Literal, Union
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, model_validator
 from typing_extensions import TypeAliasType
 
-from ..core.base.errors import DagError
-from ..core.dag.catalog import Operation
-from ..core.dag.code.signature.annotations import is_open
-from ..core.votes.ballot import Ballot, Choice, plain_word
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.code.signature.annotations import is_open
+from hexdag_lab.core.votes.ballot import Ballot, Choice, plain_word
+
 from .change_steps import ADD as ADD
 from .change_steps import SET_PROMPT
 from .change_steps import change_of as change_of

@@ -11,18 +11,19 @@ from typing import Any
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
 
-from ..core.base.errors import CycleError, DagError
-from ..core.base.frozen import FrozenDict
-from ..core.dag.catalog import Operation, has_plain_params, key_of
-from ..core.dag.changeset import Changeset, Handling
-from ..core.dag.code.signature.annotations import is_open
-from ..core.dag.conflict import Conflict
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine.proposals.checks import cap_checks, examine
-from ..core.machine.proposals.other_results import run_again
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Check, Proposal
+from hexdag_lab.core.base.errors import CycleError, DagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.catalog import Operation, has_plain_params, key_of
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code.signature.annotations import is_open
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.proposals.checks import cap_checks, examine
+from hexdag_lab.core.machine.proposals.other_results import run_again
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Check, Proposal
+
 from .run_inputs import RunInput
 from .signatures import fits, input_names, result_type, type_text, wanted_type
 

@@ -19,10 +19,11 @@ from typing import Any, Literal, NamedTuple
 
 import psutil
 
-from .. import json_text
-from ..core.base.errors import HexdagError
-from ..core.base.secrets import masked_foreign_settings
-from ..core.base.urls import without_password
+from hexdag_lab import json_text
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.secrets import masked_foreign_settings
+from hexdag_lab.core.base.urls import without_password
+
 from .skill import SkillEdit, skill_edit
 
 HostSettings = dict[str, Any]

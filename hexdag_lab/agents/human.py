@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from math import inf
 from typing import Literal, cast
 
-from ..core.votes.agent import REMIND, SILENCES
-from ..core.votes.ballot import Choice, plain_word
+from hexdag_lab.core.votes.agent import REMIND, SILENCES
+from hexdag_lab.core.votes.ballot import Choice, plain_word
+
 from .agent import Agent
 
 Silence = Literal["abstain", "reject", Choice.ABSTAIN, Choice.REJECT]

@@ -30,8 +30,9 @@ from pydantic_ai.messages import (
 )
 from pydantic_ai.models import Model, ModelRequestParameters
 
-from ..core.base.errors import HexdagError
-from ..core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.runs.agent_calls import CallOutcome
+
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed

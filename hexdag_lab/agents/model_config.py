@@ -16,13 +16,14 @@ from ipaddress import ip_address
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
-from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.options import exact
-from ..core.runs.agent_calls import Call, CallOutcome
-from ..core.runs.attempt import Spending
-from ..model_calls.formats.format import TokenUsage
-from ..model_calls.prices import price_at
-from ..worker.reporter.agent_link import AgentLink
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.dag.options import exact
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.core.runs.attempt import Spending
+from hexdag_lab.model_calls.formats.format import TokenUsage
+from hexdag_lab.model_calls.prices import price_at
+from hexdag_lab.worker.reporter.agent_link import AgentLink
+
 from .prompt_context import TOKENS
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")

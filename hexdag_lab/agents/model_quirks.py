@@ -16,7 +16,8 @@ from pydantic_ai.models.openai import OpenAIChatModel, OpenAIResponsesModel
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
-from ..model_calls.question import REJECTED, other_limit_field
+from hexdag_lab.model_calls.question import REJECTED, other_limit_field
+
 from .model_config import Endpoint
 from .portable_schema import portable
 

@@ -33,18 +33,19 @@ from pydantic_ai.providers import infer_provider, infer_provider_class
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
-from ..core.base.errors import HexdagError, SchemaError
-from ..core.base.wording import counted
-from ..core.runs.agent_calls import Call, CallOutcome
-from ..core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
-from ..model_calls import tap
-from ..model_calls.failures import has_provider_failed
-from ..model_calls.formats.format import ModelAnswer, TokenUsage
-from ..model_calls.listener import CallListener, HeardCall
-from ..model_calls.prices import is_sold_by, price_at, price_of, price_of_answer, rates_shown
-from ..model_calls.question import ABOUT_LENGTH, REJECTED, has_renamed_limit
-from ..model_calls.receipts import may_be_billed
-from ..model_calls.recorder import recording
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.failures import has_provider_failed
+from hexdag_lab.model_calls.formats.format import ModelAnswer, TokenUsage
+from hexdag_lab.model_calls.listener import CallListener, HeardCall
+from hexdag_lab.model_calls.prices import is_sold_by, price_at, price_of, price_of_answer, rates_shown
+from hexdag_lab.model_calls.question import ABOUT_LENGTH, REJECTED, has_renamed_limit
+from hexdag_lab.model_calls.receipts import may_be_billed
+from hexdag_lab.model_calls.recorder import recording
+
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
 from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .prompt_context import tokens_of

@@ -16,26 +16,26 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any
 
-from ..core.base.wording import counted, first_few, shortened
-from ..core.dag.catalog import Operation, operation_of
-from ..core.dag.changeset import Changeset
-from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
-from ..core.dag.code.display.text_diff import TextDiff, source_or_note
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.source.text_nodes import is_text, own_params
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.dag.structure.entry import existing_nodes
-from ..core.machine.explain.diffs import proposal_diff
-from ..core.machine.explain.dry_runs import marked
-from ..core.machine.explain.review import objective_note
-from ..core.machine.explain.stage_progress import describe_counts
-from ..core.machine.model_calls.expected import calls_text, expected_calls
-from ..core.machine.queues.table import is_stage
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal
-from ..core.proposals.tool_call import ProposedCall
-from ..core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.core.base.wording import counted, first_few, shortened
+from hexdag_lab.core.dag.catalog import Operation, operation_of
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.code.display.text_diff import TextDiff, source_or_note
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.entry import existing_nodes
+from hexdag_lab.core.machine.explain.diffs import proposal_diff
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.explain.review import objective_note
+from hexdag_lab.core.machine.explain.stage_progress import describe_counts
+from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 
 TOKENS = 1500
 PREVIEW = 60  #: characters of a value

@@ -10,11 +10,11 @@ from hashlib import sha256
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
-from ..core.base.errors import SchemaError
-from ..core.base.limits import MOST_SOURCE
-from ..core.dag.catalog import HIGH, Operation
-from ..core.dag.code.proposed_text.parsing import ENTRY, checked_tree
-from ..worker import source as worker
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.limits import MOST_SOURCE
+from hexdag_lab.core.dag.catalog import HIGH, Operation
+from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, checked_tree
+from hexdag_lab.worker import source as worker
 
 
 class Source(BaseModel):

@@ -7,14 +7,15 @@ from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from typing import Any
 
-from ..core.dag.catalog import operation_of
-from ..core.dag.code.secrets import masked
-from ..core.dag.node import NodeSpec
-from ..core.dag.wiring import MANY
-from ..core.machine.explain.conversation import thread
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal
-from ..core.studies.node_prompts import sentences_of
+from hexdag_lab.core.dag.catalog import operation_of
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.wiring import MANY
+from hexdag_lab.core.machine.explain.conversation import thread
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.studies.node_prompts import sentences_of
+
 from .change_steps import ADD, SET_PROMPT
 from .prompt_context import framed, framed_whole, without_tags
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from ..core.base.errors import HexdagError
-from ..core.base.wording import counted, first_lines
-from ..core.dag.code.secrets import masked
-from ..core.dag.code.signature.annotations import UNKNOWN
-from ..core.runs.value import Kept
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import counted, first_lines
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.signature.annotations import UNKNOWN
+from hexdag_lab.core.runs.value import Kept
+
 from .prompt_context import framed
 from .signatures import type_of, type_text
 

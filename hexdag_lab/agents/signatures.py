@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from types import GenericAlias
 from typing import Any, get_args, get_origin
 
-from ..core.dag.catalog import Operation
-from ..core.dag.code.secrets import masked
-from ..core.dag.code.signature.annotations import UNKNOWN, demands, is_open, misfits, returned, shown
-from ..core.dag.code.source.text_nodes import is_text
-from ..core.dag.node import NodeSpec
-from ..core.dag.wiring import gives, needs_item_parameter
+from hexdag_lab.core.dag.catalog import Operation
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.signature.annotations import UNKNOWN, demands, is_open, misfits, returned, shown
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.wiring import gives, needs_item_parameter
+
 from .prompt_context import operation_doc
 
 _NO_COLLECTIONS = (str, bytes, int, float, bool)

@@ -7,9 +7,10 @@ from contextlib import contextmanager
 from hashlib import sha256
 from typing import Any
 
-from ..core.base.wording import listed
-from ..core.runs.agent_calls import Call, CallOutcome
-from ..model_calls.prices import context_window
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.model_calls.prices import context_window
+
 from .model_config import ContextFull, Mind, NoAnswer
 from .prompt_context import framed, framed_whole
 from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from pydantic import BaseModel
 
-from ..core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.secrets import masked
 
 MAX_CHARACTERS = 10_000_000  #: far more than any model reads; writing more would only fill the memory
 #: methods that return all items as Python's own types: of polars, Arrow, NumPy and torch, sparse matrices, and Series

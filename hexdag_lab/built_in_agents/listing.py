@@ -6,9 +6,10 @@ It joins every search, unless it sets `is_default = False`. `tuner` has helpers 
 
 from __future__ import annotations
 
-from ..agents import Agent
-from ..core.studies.file_plan import FilePlan
-from ..lab.study.built_in import BuiltInExperiments
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.lab.study.built_in import BuiltInExperiments
+
 from .feature_finder.agent import FeatureFinding
 from .prompt_writer.agent import PromptWriting
 from .tuner.agent import Tuning

@@ -10,10 +10,11 @@ import tempfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from ..core.base.errors import Refused
-from ..core.machine.proposals.call_ballots import why_not_editable
-from ..core.proposals.corrections import why_unfit
-from ..lab.proposal import ProposalHandle
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
+from hexdag_lab.core.proposals.corrections import why_unfit
+from hexdag_lab.lab.proposal import ProposalHandle
+
 from .parser import pair
 
 

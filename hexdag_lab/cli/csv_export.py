@@ -6,7 +6,7 @@ import argparse
 from collections.abc import Iterable
 from pathlib import Path
 
-from ..core.base.spreadsheet import write_csv
+from hexdag_lab.core.base.spreadsheet import write_csv
 
 
 def add_excel_flag(command: argparse.ArgumentParser) -> None:

@@ -16,27 +16,28 @@ import psutil
 from rich.console import Console
 from rich.text import Text
 
-from ..agents.model_config import Endpoint
-from ..core.base.errors import HexdagError, LabInUse
-from ..core.base.wording import counted
-from ..core.dag.dag import Dag
-from ..core.machine.proposals.apply_proposal import missing_votes
-from ..core.machine.queues.table import queue_of
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal, ProposalState
-from ..core.runs.model_calls import Models
-from ..core.studies.node_prompts import sentences_of
-from ..demo import desk, desk_script
-from ..demo.shop import Shop
-from ..lab import Lab, ProposalHandle, Run
-from ..lab.queue import Queue
-from ..lab.queues.waits import KnownCases
-from ..testing.endpoint import ScriptedEndpoint
-from ..views.model.wording import clean
-from ..views.render import terminal
-from ..views.render.terminal import say
-from ..views.render.terminal_calls import calls_card
-from ..views.session.dashboard_process import DashboardProcess
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.base.errors import HexdagError, LabInUse
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.studies.node_prompts import sentences_of
+from hexdag_lab.demo import desk, desk_script
+from hexdag_lab.demo.shop import Shop
+from hexdag_lab.lab import Lab, ProposalHandle, Run
+from hexdag_lab.lab.queue import Queue
+from hexdag_lab.lab.queues.waits import KnownCases
+from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.views.model.wording import clean
+from hexdag_lab.views.render import terminal
+from hexdag_lab.views.render.terminal import say
+from hexdag_lab.views.render.terminal_calls import calls_card
+from hexdag_lab.views.session.dashboard_process import DashboardProcess
+
 from .demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_vote import UserVote, approve_for, print_ballots

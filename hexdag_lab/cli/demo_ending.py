@@ -11,11 +11,12 @@ from pathlib import Path
 
 from rich.console import Console
 
-from ..core.base.errors import Refused
-from ..lab.lab import DEFAULT_STORE, Lab
-from ..lab.run_index import checked_id
-from ..runtime.stores import where
-from ..views.session.dashboard_process import DashboardProcess
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.lab.lab import DEFAULT_STORE, Lab
+from hexdag_lab.lab.run_index import checked_id
+from hexdag_lab.runtime.stores import where
+from hexdag_lab.views.session.dashboard_process import DashboardProcess
+
 from .questions import is_yes, typed_answer
 
 

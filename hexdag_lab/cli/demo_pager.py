@@ -11,9 +11,10 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from ..core.machine.state import RunState
-from ..lab import Run
-from ..views.render import terminal
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab import Run
+from hexdag_lab.views.render import terminal
+
 from .follow import FRAME
 from .questions import typed_answer
 

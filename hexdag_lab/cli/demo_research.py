@@ -11,23 +11,24 @@ from dataclasses import dataclass, field
 from rich.console import Console
 from rich.text import Text
 
-from ..agents.model_config import Endpoint
-from ..core.base.errors import HexdagError
-from ..core.dag.catalog import Catalog
-from ..core.evidence.text import cost_of_pass, score_line, verdict_line
-from ..core.machine.explain.title import title_of
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal, ProposalState
-from ..core.runs.model_calls import Models
-from ..core.runs.run import RunStatus
-from ..demo import recording, research, team
-from ..demo.chat import check_model
-from ..lab import Lab, Run
-from ..views.model.wording import clean
-from ..views.render import terminal
-from ..views.render.terminal import VERDICT_STYLES, print_diff, say
-from ..views.render.terminal_rows import row_heading, row_table
-from ..views.session.dashboard_process import DashboardProcess
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.evidence.text import cost_of_pass, score_line, verdict_line
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.demo import recording, research, team
+from hexdag_lab.demo.chat import check_model
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.views.model.wording import clean
+from hexdag_lab.views.render import terminal
+from hexdag_lab.views.render.terminal import VERDICT_STYLES, print_diff, say
+from hexdag_lab.views.render.terminal_rows import row_heading, row_table
+from hexdag_lab.views.session.dashboard_process import DashboardProcess
+
 from .demo_ending import offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_vote import UserVote, print_ballots

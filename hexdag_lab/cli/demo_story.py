@@ -9,16 +9,17 @@ from pathlib import Path
 
 from rich.console import Console
 
-from ..agents import Agent
-from ..agents.model_config import Endpoint
-from ..demo.chat import ANSWER_SECONDS
-from ..demo.project import ORIGINAL, new_notebook, write_notebook
-from ..file_changes.histories import open_history
-from ..file_changes.history.text import history_lines
-from ..lab import Lab
-from ..lab.lab import connection_of
-from ..views.render.terminal import say
-from ..views.session.dashboard_process import DashboardProcess
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.demo.chat import ANSWER_SECONDS
+from hexdag_lab.demo.project import ORIGINAL, new_notebook, write_notebook
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.text import history_lines
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.views.render.terminal import say
+from hexdag_lab.views.session.dashboard_process import DashboardProcess
+
 from .demo_check import check_and_fix
 from .demo_ending import free_run_id, offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
@@ -66,7 +67,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
 
 def _modeller(model: Endpoint) -> Agent:
     """Raises if the model's package or key is missing."""
-    from ..llm import LLMAgent
+    from hexdag_lab.llm import LLMAgent
 
     return LLMAgent(
         "modeller",

@@ -10,21 +10,22 @@ from typing import Self
 
 from rich.text import Text
 
-from ..agents import Agent
-from ..built_in_agents.listing import default_agents
-from ..core.evidence.text import score_line, validation_line, verdict_line
-from ..core.machine.explain.title import title_of
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import evidence_now
-from ..core.proposals.proposal import ProposalState
-from ..demo.reviewers import POLICY, reviewers
-from ..lab import Lab, ProposalHandle, Run, Study
-from ..plain_files.source.reading import file_request
-from ..plain_files.study.driver import Driver, DriverScreen
-from ..plain_files.study.options import StudyOptions
-from ..views.model.shown_diff import review
-from ..views.model.wording import clean
-from ..views.render.terminal import VERDICT_STYLES, print_diff, say
+from hexdag_lab.agents import Agent
+from hexdag_lab.built_in_agents.listing import default_agents
+from hexdag_lab.core.evidence.text import score_line, validation_line, verdict_line
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.demo.reviewers import POLICY, reviewers
+from hexdag_lab.lab import Lab, ProposalHandle, Run, Study
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.study.driver import Driver, DriverScreen
+from hexdag_lab.plain_files.study.options import StudyOptions
+from hexdag_lab.views.model.shown_diff import review
+from hexdag_lab.views.model.wording import clean
+from hexdag_lab.views.render.terminal import VERDICT_STYLES, print_diff, say
+
 from .demo_pager import DemoPager
 from .demo_vote import approve_for, ask_for_vote, print_ballots
 from .follow_study import follow_study

@@ -12,11 +12,12 @@ from dataclasses import dataclass
 from rich.console import Console
 from rich.text import Text
 
-from ..core.base.errors import AlreadyDecided
-from ..core.votes.ballot import Ballot
-from ..lab import ProposalHandle
-from ..views.model.wording import clean
-from ..views.render.terminal import say
+from hexdag_lab.core.base.errors import AlreadyDecided
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.lab import ProposalHandle
+from hexdag_lab.views.model.wording import clean
+from hexdag_lab.views.render.terminal import say
+
 from .demo_pager import DemoPager
 from .follow import FRAME, WORDS
 

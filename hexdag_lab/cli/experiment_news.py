@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..core.base.wording import counted
-from ..core.machine.studies.state import StudyState
-from ..core.runs.experiment import ExperimentRecord
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import ExperimentRecord
 
 
 class ExperimentNews:

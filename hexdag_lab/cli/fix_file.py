@@ -7,19 +7,20 @@ import warnings
 
 from rich.text import Text
 
-from ..core.base.errors import Refused
-from ..core.base.safe_text import safe
-from ..core.base.urls import without_password
-from ..core.base.wording import listed
-from ..core.dag.cells import CELLS
-from ..core.dag.regions import changed_regions, files_of
-from ..core.evidence.finding import Finding
-from ..core.proposals.proposal import ProposalState
-from ..lab import ProposalHandle
-from ..lab.lab import DEFAULT_STORE, lab_of
-from ..lab.run import run_holding
-from ..plain_files.reporting.report import Report
-from ..views.render import terminal
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.urls import without_password
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import changed_regions, files_of
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.lab import ProposalHandle
+from hexdag_lab.lab.lab import DEFAULT_STORE, lab_of
+from hexdag_lab.lab.run import run_holding
+from hexdag_lab.plain_files.reporting.report import Report
+from hexdag_lab.views.render import terminal
+
 from .parser import screen
 from .questions import is_yes, typed_answer
 

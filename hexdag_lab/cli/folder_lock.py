@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from ..core.base.errors import Refused
+from hexdag_lab.core.base.errors import Refused
 
 
 @contextmanager

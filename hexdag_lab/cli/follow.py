@@ -16,18 +16,19 @@ from rich.console import Console, Group
 from rich.live import Live
 from rich.text import Text
 
-from ..core.base.errors import HexdagError
-from ..core.machine import events as ev
-from ..core.machine.explain.needed import needed_for
-from ..core.machine.explain.story import seen_by, sentence
-from ..core.machine.proposals.call_ballots import why_not_editable
-from ..core.machine.questions.questions import may_answer
-from ..core.machine.state import RunState
-from ..core.votes.ballot import Choice
-from ..lab import Run
-from ..views.model import wording
-from ..views.model.questions import question_card, typed_result
-from ..views.render import terminal
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
+from hexdag_lab.core.machine.questions.questions import may_answer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.lab import Run
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.questions import question_card, typed_result
+from hexdag_lab.views.render import terminal
+
 from .call_editing import assignments
 
 FRAME = 0.1  #: seconds

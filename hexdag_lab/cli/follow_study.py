@@ -13,15 +13,16 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Column
 from rich.text import Text
 
-from ..core.base.errors import HexdagError
-from ..core.base.safe_text import safe_line
-from ..core.base.wording import duration
-from ..core.runs.run import NodeState
-from ..core.studies.terms import parent_of
-from ..lab import Lab, Run, Study
-from ..views.model.changed_rows import add_row_texts
-from ..views.model.waits import waits_for
-from ..views.render import terminal, terminal_study
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import duration
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import Lab, Run, Study
+from hexdag_lab.views.model.changed_rows import add_row_texts
+from hexdag_lab.views.model.waits import waits_for
+from hexdag_lab.views.render import terminal, terminal_study
+
 from .experiment_news import ExperimentNews
 from .follow import FRAME, LeaderWatch, follow
 

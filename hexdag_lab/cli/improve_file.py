@@ -16,40 +16,41 @@ from typing import Any, Literal
 from rich.console import Console
 from rich.text import Text
 
-from ..agents import Agent, name_of
-from ..command_agents.agent import CommandExperiments
-from ..core.base.errors import LabInUse, Refused
-from ..core.base.safe_text import safe, safe_line
-from ..core.base.wording import listed, span
-from ..core.dag.cells import CELLS
-from ..core.dag.regions import changed_regions, files_of
-from ..core.evidence.finding import Finding, remark
-from ..core.machine.studies.requests import cannot_read
-from ..core.proposals.proposal import ProposalState
-from ..core.runs.sandbox import Sandbox
-from ..core.studies.file_plan import SHORT_SEARCH, FilePlan
-from ..core.studies.plan_text import finding_rows, format_rows
-from ..core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
-from ..core.votes.ballot import Choice
-from ..file_changes.histories import history_in_store, store_of_history
-from ..lab import Lab, ProposalHandle, Study
-from ..lab.connection.blob_users import sqlite_path
-from ..lab.lab import DEFAULT_STORE
-from ..lab.study.built_in import BuiltInExperiments
-from ..plain_files.judging.first_stage import CheckedFile
-from ..plain_files.reporting.report import Report
-from ..plain_files.reporting.study_report import check_before_study
-from ..plain_files.source.reading import file_request
-from ..plain_files.source.request import FileRequest, with_options
-from ..plain_files.study.cluster import describe_cluster
-from ..plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
-from ..plain_files.study.earlier_studies import continuing, outdated_by
-from ..plain_files.study.options import StudyOptions
-from ..runtime.pools.local.head_start import expecting_lab
-from ..views.model.changed_rows import add_row_texts
-from ..views.model.without_gain import without_gain
-from ..views.render import terminal, terminal_study
-from ..views.render.terminal_verdict import print_verdict
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.command_agents.agent import CommandExperiments
+from hexdag_lab.core.base.errors import LabInUse, Refused
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.wording import listed, span
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import changed_regions, files_of
+from hexdag_lab.core.evidence.finding import Finding, remark
+from hexdag_lab.core.machine.studies.requests import cannot_read
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.studies.file_plan import SHORT_SEARCH, FilePlan
+from hexdag_lab.core.studies.plan_text import finding_rows, format_rows
+from hexdag_lab.core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.file_changes.histories import history_in_store, store_of_history
+from hexdag_lab.lab import Lab, ProposalHandle, Study
+from hexdag_lab.lab.connection.blob_users import sqlite_path
+from hexdag_lab.lab.lab import DEFAULT_STORE
+from hexdag_lab.lab.study.built_in import BuiltInExperiments
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile
+from hexdag_lab.plain_files.reporting.report import Report
+from hexdag_lab.plain_files.reporting.study_report import check_before_study
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.source.request import FileRequest, with_options
+from hexdag_lab.plain_files.study.cluster import describe_cluster
+from hexdag_lab.plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
+from hexdag_lab.plain_files.study.earlier_studies import continuing, outdated_by
+from hexdag_lab.plain_files.study.options import StudyOptions
+from hexdag_lab.runtime.pools.local.head_start import expecting_lab
+from hexdag_lab.views.model.changed_rows import add_row_texts
+from hexdag_lab.views.model.without_gain import without_gain
+from hexdag_lab.views.render import terminal, terminal_study
+from hexdag_lab.views.render.terminal_verdict import print_verdict
+
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .folder_lock import lock_working_directory
 from .follow import WORDS

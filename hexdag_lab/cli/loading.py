@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
-from ..core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import HexdagError
 
 T = TypeVar("T")
 

@@ -10,11 +10,12 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from ..core.base.errors import HexdagError, Refused, RunFailed
-from ..core.base.safe_text import safe
-from ..core.base.secrets import masked_text
-from ..runtime.process_ids import check_system
-from ..runtime.temporary_folders import remove_abandoned_cells
+from hexdag_lab.core.base.errors import HexdagError, Refused, RunFailed
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.runtime.process_ids import check_system
+from hexdag_lab.runtime.temporary_folders import remove_abandoned_cells
+
 from .commands import (
     audit,
     calls,
@@ -119,7 +120,9 @@ def _execute(options: argparse.Namespace) -> int:
 
 def _recover_pulls(options: argparse.Namespace) -> None:
     """Look for a killed pull here, and beside the file that the command names."""
-    from ..lab.pull.interrupted import recover  # Windows has no fcntl, and must get as far as the advice to use WSL
+    from hexdag_lab.lab.pull.interrupted import (
+        recover,  # Windows has no fcntl, and must get as far as the advice to use WSL
+    )
 
     named = (getattr(options, name, None) for name in ("file", "run"))
     for folder in (Path(), *(Path(name).parent for name in named if isinstance(name, str))):

@@ -9,12 +9,12 @@ import shutil
 import sys
 from pathlib import Path
 
-from ..agents import Agent
-from ..agents.model_config import Endpoint, NoAnswer
-from ..built_in_agents.listing import built_in_agent, built_in_names
-from ..command_agents.agent import CommandAgent
-from ..command_agents.programs import PROGRAMS
-from ..core.studies.reviewers import RULES
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import Endpoint, NoAnswer
+from hexdag_lab.built_in_agents.listing import built_in_agent, built_in_names
+from hexdag_lab.command_agents.agent import CommandAgent
+from hexdag_lab.command_agents.programs import PROGRAMS
+from hexdag_lab.core.studies.reviewers import RULES
 
 REVIEW_GOAL = "a better score on new data, by code that is simple and has no leak"
 _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")
@@ -113,7 +113,7 @@ def _cost_of_program(text: str, options: argparse.Namespace) -> float | None:
 
 
 def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: bool = False) -> Agent:
-    from ..llm import LLMAgent
+    from hexdag_lab.llm import LLMAgent
 
     model = text.removeprefix("openai:") if options.url else text
     name = _free_name(model if options.url else model.partition(":")[2], taken)
@@ -139,7 +139,7 @@ def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: b
 
 def _warn_if_unpriced(endpoint: Endpoint) -> None:
     """Warn now, because the leader's own warning goes to a log that nobody reads before the morning."""
-    from ..agents.model_requests import has_public_price
+    from hexdag_lab.agents.model_requests import has_public_price
 
     if not has_public_price(endpoint):
         print(f"hexdag-lab: the price of {endpoint.name} is unknown, so --cost may not limit it", file=sys.stderr)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import islice
 from typing import Any
 
-from ..core.base.wording import dots_more
+from hexdag_lab.core.base.wording import dots_more
 
 LONGEST = 160  #: characters of a value that is not taken apart
 ITEMS = 12  #: that are shown of a dict, a list or a tuple

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from typing import TYPE_CHECKING, Any, TextIO, cast
 
-from ..core.base.safe_text import safe
-from ..core.base.urls import has_password, without_password
-from ..runtime.stream_encoding import tolerate_any_text
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.urls import has_password, without_password
+from hexdag_lab.runtime.stream_encoding import tolerate_any_text
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -49,7 +49,7 @@ def safe_output(arguments: Iterable[str]) -> Iterator[None]:
 
 def screen(*, stderr: bool = False) -> Console:
     """Return a console for tables and colours. It filters text itself, and its own escape codes pass."""
-    from ..views.render.terminal import SafeConsole  # many commands do not need rich
+    from hexdag_lab.views.render.terminal import SafeConsole  # many commands do not need rich
 
     stream = sys.stderr if stderr else sys.stdout
     return SafeConsole(getattr(stream, "unfiltered", stream))

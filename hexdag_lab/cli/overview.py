@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Mapping
 
-from ..lab.lab import DEFAULT_STORE
+from hexdag_lab.lab.lab import DEFAULT_STORE
 
 USAGE = "hexdag-lab [--store URL] COMMAND [ARGUMENTS]"
 DESCRIPTION = (

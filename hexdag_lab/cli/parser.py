@@ -13,13 +13,14 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
-from .. import __version__
-from ..core.base.safe_text import safe_line
-from ..core.base.wording import listed
-from ..lab import Lab
-from ..lab.connection.service import leader_of
-from ..lab.lab import DEFAULT_STORE, connection_of
-from ..runtime.journal import store_schema
+from hexdag_lab import __version__
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.connection.service import leader_of
+from hexdag_lab.lab.lab import DEFAULT_STORE, connection_of
+from hexdag_lab.runtime.journal import store_schema
+
 from .abbreviations import StableParser
 from .output import screen as screen
 from .overview import DESCRIPTION, USAGE, overview
@@ -178,7 +179,7 @@ def watched(store: str) -> Lab:
 
 def describe_other_labs(store: str) -> str:
     """Return where the labs near the working directory are, and how to use one; "" if there is none."""
-    from ..file_changes.histories import folders_with_other_labs  # most commands need no history
+    from hexdag_lab.file_changes.histories import folders_with_other_labs  # most commands need no history
 
     folders = [safe_line(folder) for folder in folders_with_other_labs(store)]
     if not folders:

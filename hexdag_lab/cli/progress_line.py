@@ -10,7 +10,8 @@ from rich.live import Live
 from rich.spinner import Spinner
 from rich.text import Text
 
-from ..core.base.safe_text import safe_line
+from hexdag_lab.core.base.safe_text import safe_line
+
 from .output import screen
 
 

@@ -6,7 +6,7 @@ import sys
 import termios
 from contextlib import suppress
 
-from ..core.base.safe_text import safe
+from hexdag_lab.core.base.safe_text import safe
 
 
 def typed_answer(question: str) -> str:

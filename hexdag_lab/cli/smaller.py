@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from ..core.base.errors import Refused
-from ..core.base.safe_text import safe_line
-from ..core.evidence.text import column_question, hidden_column_question
-from ..lab import ProposalHandle, Study
-from ..views.model.parts import hidden_columns
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.text import column_question, hidden_column_question
+from hexdag_lab.lab import ProposalHandle, Study
+from hexdag_lab.views.model.parts import hidden_columns
+
 from .parser import screen
 from .questions import typed_answer
 

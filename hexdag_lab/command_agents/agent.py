@@ -12,13 +12,14 @@ from math import inf
 from pathlib import Path
 from typing import ClassVar
 
-from ..agents import Agent
-from ..agents.model_config import MissingExtra
-from ..core.base.errors import Refused
-from ..core.dag.dag import Dag
-from ..core.studies.terms import StudyTerms
-from ..lab.study.study import Study
-from ..runtime.artifacts.shipping import Shipping
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import MissingExtra
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .programs import PROGRAMS, AgentProgram, with_arguments, with_profile
 
 PATIENCE = 900.0  #: seconds without a call of a tool

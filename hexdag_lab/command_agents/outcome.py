@@ -8,7 +8,7 @@ from contextlib import suppress
 from math import inf
 from typing import NamedTuple
 
-from ..core.base.safe_text import ANSI
+from hexdag_lab.core.base.safe_text import ANSI
 
 MAX_LAST_WORDS = 1000  #: characters
 #: Assistants exit with 1 for any error, so only their words tell a limit from a missing login.

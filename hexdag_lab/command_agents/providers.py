@@ -8,8 +8,8 @@ import tomllib
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ..core.base.errors import Refused
-from ..core.base.wording import listed
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
 
 #: in the order in which `claude --print` prefers them to a login: code.claude.com/docs/en/authentication
 _CLAUDE_PAYERS = {

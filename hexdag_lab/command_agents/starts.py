@@ -13,13 +13,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO
 
-from ..agent_tools.agent_in_study import INSTRUCTIONS, AgentInStudy
-from ..agent_tools.toolbox import Toolbox
-from ..core.base.secrets import masked_known
-from ..core.base.wording import span
-from ..core.machine.studies.evolve_studies import study_of
-from ..lab.study.study import Study
-from ..mcp import Served, server_of
+from hexdag_lab.agent_tools.agent_in_study import INSTRUCTIONS, AgentInStudy
+from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.mcp import Served, server_of
+
 from .outcome import StartOutcome, read_outcome
 from .programs import TOKEN, AgentProgram, filled_in, mcp_settings, with_arguments
 from .providers import Provider

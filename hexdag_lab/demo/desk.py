@@ -6,16 +6,17 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from ..agents import Agent
-from ..agents.model_config import Endpoint
-from ..core.dag.catalog import Catalog
-from ..core.dag.changeset import Changeset
-from ..core.dag.node import node
-from ..core.proposals.turn import AgentTurn
-from ..core.votes.ballot import Ballot
-from ..core.votes.policies.weights import Majority, Quorum
-from ..runtime.agents.agent_runner import Context
-from ..worker import tool
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.node import node
+from hexdag_lab.core.proposals.turn import AgentTurn
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.core.votes.policies.weights import Majority, Quorum
+from hexdag_lab.runtime.agents.agent_runner import Context
+from hexdag_lab.worker import tool
+
 from .chat import ask, complete
 from .shop import ORDERS, Shop
 

@@ -6,7 +6,7 @@ import json
 import re
 from typing import Any
 
-from ..testing.endpoint import ToolCall
+from hexdag_lab.testing.endpoint import ToolCall
 
 MODEL = "scripted"
 PRICES = {MODEL: (5, 20)}  #: dollars for a million tokens, in and out; only an example

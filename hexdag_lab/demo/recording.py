@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from importlib.resources import files
 
-from ..testing.endpoint import Misbehaviour, ScriptedEndpoint
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+
 from .research import labelled_messages
 
 READER = "flan-t5-base"

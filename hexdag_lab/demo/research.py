@@ -5,10 +5,11 @@ from __future__ import annotations
 import csv
 from importlib.resources import files
 
-from ..agents.model_config import Endpoint
-from ..core.dag.dag import Dag
-from ..core.dag.node import node
-from ..worker.scores.score import score
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import node
+from hexdag_lab.worker.scores.score import score
+
 from .chat import ask
 
 INTENTS = {

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from ..agents import Agent
-from ..core.dag.code_review import CodeChange, code_change
-from ..core.evidence.evidence import Evidence
-from ..core.studies.reviewers import BUILT_IN, RULES, auditor, engineer, statistician
-from ..core.votes.ballot import Ballot
-from ..core.votes.policies.weights import Supermajority
-from ..runtime.agents.agent_runner import Context
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.dag.code_review import CodeChange, code_change
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.studies.reviewers import BUILT_IN, RULES, auditor, engineer, statistician
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.core.votes.policies.weights import Supermajority
+from hexdag_lab.runtime.agents.agent_runner import Context
 
 __all__ = ["POLICY", "auditor", "engineer", "reviewers", "statistician"]  # stores of 0.3 look for the rules here
 

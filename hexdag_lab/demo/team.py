@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from functools import partial
 
-from ..agents import Agent
-from ..agents.model_config import Endpoint
-from ..core.dag.changeset import Changeset
-from ..core.machine.events import AnyEvent, NodeSucceeded
-from ..core.votes.ballot import Ballot
-from ..core.votes.policies.people import OwnerDecides
-from ..core.votes.policies.weights import Majority
-from ..runtime.agents.agent_runner import Context
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.events import AnyEvent, NodeSucceeded
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policies.weights import Majority
+from hexdag_lab.runtime.agents.agent_runner import Context
+
 from .chat import ANSWER_SECONDS
 from .research import advise
 
@@ -32,7 +33,7 @@ def scripted_team() -> list[Agent]:
 
 def live_team(model: Endpoint) -> list[Agent]:
     """Return agents that ask a language model. Raises if its package or its key is missing."""
-    from ..llm import LLMAgent
+    from hexdag_lab.llm import LLMAgent
 
     agent = partial(LLMAgent, model=model.model, url=model.url, key=model.key, seconds=ANSWER_SECONDS)
     scout = agent(

@@ -11,15 +11,16 @@ from os import PathLike
 from pathlib import Path
 from typing import Self
 
-from ..core.dag.cells import is_notebook
-from ..lab.connection import registry
-from ..lab.connection.blob_users import sqlite_path
-from ..lab.connection.connection import Connection
-from ..lab.connection.paths import address_of, key_of
-from ..lab.lab import DEFAULT_STORE, Lab, connection_of
-from ..ports import Store
-from ..runtime.journal.file_journal import present_path, read_index
-from ..runtime.stores import checked_store
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.lab.connection import registry
+from hexdag_lab.lab.connection.blob_users import sqlite_path
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.paths import address_of, key_of
+from hexdag_lab.lab.lab import DEFAULT_STORE, Lab, connection_of
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal.file_journal import present_path, read_index
+from hexdag_lab.runtime.stores import checked_store
+
 from .history.history import FileHistory
 from .history.log import HistoryLog
 from .history.old_runs import studied_files

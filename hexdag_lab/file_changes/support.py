@@ -5,17 +5,18 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..core.machine.state import RunState
-from ..core.studies.plan_parts import HoldoutUses
-from ..lab.connection.connection import Connection
-from ..lab.file_support import FileSupport
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.file_support import FileSupport
+
 from .history.answers import answers_for, log_of, remember, remember_approval
 from .history.old_runs import text_of_run
 from .history.uses import find_uses_beside
 from .tidying.tidy import tidy
 
 if TYPE_CHECKING:
-    from ..lab.pull.pull import Pulled
+    from hexdag_lab.lab.pull.pull import Pulled
 
 
 def present_uses(connection: Connection, run: RunState, known: HoldoutUses) -> HoldoutUses:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ..agents.agent import Bench
-from ..core.base.errors import NotAllowed, Refused
-from ..core.dag.changeset import Changeset
-from ..core.dag.dag import Dag
-from ..runtime.agents.agent_runner import Context
+from hexdag_lab.agents.agent import Bench
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.runtime.agents.agent_runner import Context
+
 from .connection.connection import Connection
 from .proposal import ProposalHandle
 from .run import Run

@@ -10,20 +10,20 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from ..core.base.errors import HexdagError
-from ..core.base.frozen import FrozenDict
-from ..core.base.secrets import HIDDEN
-from ..core.dag.changeset import Changeset, Handling, NodeChange
-from ..core.dag.code.source.capture import MODEL_CLIENT, SECRET, source_of_node
-from ..core.dag.code.source.definitions import Definition, needed
-from ..core.dag.code.source.text_nodes import is_text
-from ..core.dag.code_change import changed_names, renewed
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine.state import RunState
-from ..core.runs.run import NodeState
-from ..pickling.ship import pack, traits_of
-from ..runtime.artifacts.shipping import Shipping
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.dag.changeset import Changeset, Handling, NodeChange
+from hexdag_lab.core.dag.code.source.capture import MODEL_CLIENT, SECRET, source_of_node
+from hexdag_lab.core.dag.code.source.definitions import Definition, needed
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code_change import changed_names, renewed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.pickling.ship import pack, traits_of
+from hexdag_lab.runtime.artifacts.shipping import Shipping
 
 
 def with_corrected_keys(state: RunState, change: Changeset, shipping: Shipping) -> Changeset:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from ..core.base.errors import Refused
-from ..core.base.wording import listed
-from ..core.machine.state import RunState
-from ..core.runs.dry_run import DryRun
-from ..worker.steps.dry_guards import is_loading_dry_run
-from ..worker.steps.dry_listing import dry_scope, is_dry_child
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.worker.steps.dry_guards import is_loading_dry_run
+from hexdag_lab.worker.steps.dry_listing import dry_scope, is_dry_child
 
 
 def check_may_start_real_run() -> None:

@@ -8,15 +8,16 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-from ..core.base.errors import HexdagError
-from ..core.dag.cells import CELLS
-from ..core.machine import events as ev
-from ..core.machine import messages as ms
-from ..core.machine.evolve import evolve
-from ..core.machine.execution.changed_files import new_marks
-from ..core.machine.state import RunState
-from ..core.runs.run import NodeRecord, NodeState
-from ..worker.files.stamps import Disk
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.execution.changed_files import new_marks
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.worker.files.stamps import Disk
+
 from .connection.connection import Connection
 from .source_check import changed_sources, plan_of
 

@@ -6,12 +6,13 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
 
-from ..core.base import file_hook
-from ..core.dag.regions import RegionTexts
-from ..core.dag.tidying import Tidying
-from ..core.machine.state import RunState
-from ..core.studies.file_plan import FilePlan
-from ..core.studies.plan_parts import HoldoutUses
+from hexdag_lab.core.base import file_hook
+from hexdag_lab.core.dag.regions import RegionTexts
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+
 from .connection.connection import Connection
 
 if TYPE_CHECKING:

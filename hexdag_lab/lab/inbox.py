@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ..core.base import screens
+from hexdag_lab.core.base import screens
+
 from .proposal import ProposalHandle
 from .question import QuestionHandle
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
-from ..core.base.encoding import composed
-from ..core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
-from ..core.base.limits import large_graph
-from ..core.dag.dag import Dag, unbound_params
-from ..core.dag.formats.untyped import argument, fitted
-from ..core.dag.node import NodeSpec
-from ..core.dag.wiring import MANY
-from ..core.proposals.turn import MAX_MESSAGE
-from ..core.runs.value import Kept
-from ..runtime.publish.run_view import RunView
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
+from hexdag_lab.core.base.limits import large_graph
+from hexdag_lab.core.dag.dag import Dag, unbound_params
+from hexdag_lab.core.dag.formats.untyped import argument, fitted
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.wiring import MANY
+from hexdag_lab.core.proposals.turn import MAX_MESSAGE
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.publish.run_view import RunView
 
 
 def checked_goal(goal: object) -> str:

@@ -14,50 +14,51 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypedDict, TypeVar, Unpack
 from weakref import WeakValueDictionary
 
-from ..agents import Agent, HumanAgent, hosts, name_of
-from ..core.base import screens
-from ..core.base.encoding import composed
-from ..core.base.errors import AlreadyDecided, HexdagError, LabInUse, Refused
-from ..core.base.frozen import FrozenDict
-from ..core.base.safe_text import safe
-from ..core.dag.catalog import Catalog
-from ..core.dag.code.identity.function_code import defaults_in
-from ..core.dag.code.source.pieces import dead_defaults
-from ..core.dag.code_change import with_current_code
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeRef
-from ..core.dag.options import Amount, exact
-from ..core.machine import messages as ms
-from ..core.machine.queues.table import queue_of
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import run_of
-from ..core.runs.budget import Budget
-from ..core.runs.cases import QueueTerms
-from ..core.runs.dry_run import DryRun, dry_run_of
-from ..core.runs.model_calls import Models
-from ..core.runs.region import Region
-from ..core.runs.value import Kept
-from ..core.runs.worker import Worker
-from ..core.studies.terms import is_study, parent_of
-from ..core.votes.agent import EXECUTOR, Caps, RoleName, Seat
-from ..core.votes.ballot import ChoiceLike
-from ..core.votes.credit import ToolCredit
-from ..core.votes.policies.presets import Preset, policy_of, tool_policy_of
-from ..core.votes.policy import Policy
-from ..core.votes.trust import Standing
-from ..ports import Blobs, Durability, Pool, Store
-from ..runtime.agents.notifier import Notifier
-from ..runtime.agents.webhook import Webhook
-from ..runtime.artifacts.shipping import Shipping
-from ..runtime.journal.agent_keys import Keys
-from ..runtime.journal.journal import drafts_of
-from ..runtime.leader.store_retry import Asked
-from ..runtime.pools import checked_count, checked_regions
-from ..runtime.process_ids import check_system
-from ..runtime.publish.feed import Feed
-from ..runtime.stores import checked_store
-from ..runtime.stream_encoding import tolerate_any_text
-from ..worker.cases.keys import keyed_cases
+from hexdag_lab.agents import Agent, HumanAgent, hosts, name_of
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, LabInUse, Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.dag.code.identity.function_code import defaults_in
+from hexdag_lab.core.dag.code.source.pieces import dead_defaults
+from hexdag_lab.core.dag.code_change import with_current_code
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeRef
+from hexdag_lab.core.dag.options import Amount, exact
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.dry_run import DryRun, dry_run_of
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.runs.region import Region
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.core.votes.agent import EXECUTOR, Caps, RoleName, Seat
+from hexdag_lab.core.votes.ballot import ChoiceLike
+from hexdag_lab.core.votes.credit import ToolCredit
+from hexdag_lab.core.votes.policies.presets import Preset, policy_of, tool_policy_of
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.core.votes.trust import Standing
+from hexdag_lab.ports import Blobs, Durability, Pool, Store
+from hexdag_lab.runtime.agents.notifier import Notifier
+from hexdag_lab.runtime.agents.webhook import Webhook
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal.agent_keys import Keys
+from hexdag_lab.runtime.journal.journal import drafts_of
+from hexdag_lab.runtime.leader.store_retry import Asked
+from hexdag_lab.runtime.pools import checked_count, checked_regions
+from hexdag_lab.runtime.process_ids import check_system
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.stores import checked_store
+from hexdag_lab.runtime.stream_encoding import tolerate_any_text
+from hexdag_lab.worker.cases.keys import keyed_cases
+
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any, NoReturn, SupportsIndex
 from weakref import WeakKeyDictionary
 
-from ..core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import HexdagError
 
 
 class Unread:

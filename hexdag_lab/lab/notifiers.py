@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from ..core.machine.state import RunState
-from ..runtime.agents.notices import chosen_notices, linked
-from ..runtime.agents.notifier import Messenger, Notifier
-from ..runtime.agents.webhook import Webhook
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.agents.notices import chosen_notices, linked
+from hexdag_lab.runtime.agents.notifier import Messenger, Notifier
+from hexdag_lab.runtime.agents.webhook import Webhook
 
 
 class Notifiers:

@@ -17,10 +17,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Literal
 
-from ..core.base.errors import SchemaError
-from ..core.dag.code.signature.annotations import shown
-from ..core.dag.code.signature.params import is_value
-from ..core.dag.code.syntax import Function, body_of, written_defaults
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.signature.annotations import shown
+from hexdag_lab.core.dag.code.signature.params import is_value
+from hexdag_lab.core.dag.code.syntax import Function, body_of, written_defaults
 
 _JSON = (str, int, float, bool, type(None), list, dict)
 _FORMS = ("Any", "Optional", "Union", "List", "Dict", "Tuple", "Set", "Sequence", "Mapping")

@@ -8,39 +8,40 @@ from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple, TypedDict, Unpack
 
-from ..agents import Agent, name_of
-from ..core.base import screens
-from ..core.base.errors import HexdagError, NotAllowed, Refused
-from ..core.base.safe_text import safe_line
-from ..core.base.secrets import secrets_among
-from ..core.base.wording import counted
-from ..core.dag.changeset import Changeset
-from ..core.dag.node import NodeRef
-from ..core.dag.node import name_of as node_name
-from ..core.evidence.evidence import Evidence
-from ..core.evidence.fix_summary import FixSummary
-from ..core.evidence.proposed_parts import ProposedPart
-from ..core.machine import messages as ms
-from ..core.machine.case_tests.results import test_of
-from ..core.machine.explain.markdown import pull_request
-from ..core.machine.explain.needed import needed_for
-from ..core.machine.proposals.other_results import set_in_name_of, with_late_reruns
-from ..core.machine.proposals.renewal import renewal_id
-from ..core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import evidence_now, prompts_of
-from ..core.proposals.corrections import changed_arguments, secret_in_correction, typed_value
-from ..core.proposals.proposal import Proposal, ProposalState, Request
-from ..core.proposals.steer import Steer
-from ..core.proposals.tool_call import only_by_its_node, takes_no_arguments
-from ..core.runs.budget import Budget
-from ..core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
-from ..runtime.publish.feed import Feed
-from ..runtime.publish.receipts import receipt
-from ..runtime.publish.results_shown import Receipt
-from ..runtime.publish.run_view import ProposalView, RunView
-from ..runtime.publish.trial_actions import trial_change_lines
-from ..worker.context import context as node_context
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.node import NodeRef
+from hexdag_lab.core.dag.node import name_of as node_name
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.evidence.proposed_parts import ProposedPart
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.results import test_of
+from hexdag_lab.core.machine.explain.markdown import pull_request
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.proposals.other_results import set_in_name_of, with_late_reruns
+from hexdag_lab.core.machine.proposals.renewal import renewal_id
+from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, prompts_of
+from hexdag_lab.core.proposals.corrections import changed_arguments, secret_in_correction, typed_value
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Request
+from hexdag_lab.core.proposals.steer import Steer
+from hexdag_lab.core.proposals.tool_call import only_by_its_node, takes_no_arguments
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.receipts import receipt
+from hexdag_lab.runtime.publish.results_shown import Receipt
+from hexdag_lab.runtime.publish.run_view import ProposalView, RunView
+from hexdag_lab.runtime.publish.trial_actions import trial_change_lines
+from hexdag_lab.worker.context import context as node_context
+
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
 from .file_support import file_support

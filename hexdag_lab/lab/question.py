@@ -6,12 +6,13 @@ import time
 from collections.abc import Generator
 from typing import Any
 
-from ..agents import Agent, name_of
-from ..core.base.errors import InvalidAnswer
-from ..core.machine import messages as ms
-from ..core.machine.state import RunState
-from ..core.runs.question import WAS_DONE, Question
-from ..runtime.publish.question_view import QuestionView
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base.errors import InvalidAnswer
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.runtime.publish.question_view import QuestionView
+
 from .connection.connection import Connection, Waits
 from .kernel import public_names
 from .proposal import Voted

@@ -9,26 +9,27 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, Literal
 
-from ..agents import Agent, name_of
-from ..core.base.errors import RunFailed, SchemaError
-from ..core.base.field_types import brief
-from ..core.base.safe_text import safe, safe_line
-from ..core.base.wording import counted
-from ..core.dag.node import NodeRef
-from ..core.machine import messages as ms
-from ..core.machine.queues.table import graph_of, is_stage, queue_of
-from ..core.machine.queues.troubles import (
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base.errors import RunFailed, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.node import NodeRef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import graph_of, is_stage, queue_of
+from hexdag_lab.core.machine.queues.troubles import (
     describe_failed_poll,
     describe_load_failures,
     describe_outage,
     failed_shared_nodes,
     troubles,
 )
-from ..core.machine.state import RunState
-from ..core.runs.ratings import Rating
-from ..core.runs.run import RunStatus
-from ..runtime.publish.cases import CaseList
-from ..worker.cases.keys import key_fields, keyed_cases
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.runtime.publish.cases import CaseList
+from hexdag_lab.worker.cases.keys import key_fields, keyed_cases
+
 from .kernel import in_cell
 from .lazy_results import LazyResults
 from .proposal import ProposalHandle

@@ -6,13 +6,14 @@ import json
 import warnings
 from collections.abc import Mapping
 
-from ..core.base.wording import listed
-from ..core.dag.dag import Dag
-from ..core.machine.explain.dry_runs import USE_A_DRY_RUN, inputs_digest
-from ..core.runs.value import Kept
-from ..ports import Store
-from ..runtime.journal import store_schema
-from ..runtime.journal.journal import values_of
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN, inputs_digest
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import values_of
+
 from .connection.connection import Connection
 from .kernel import in_kernel
 from .run_index import MAX_EARLIER_RUNS, run_ids

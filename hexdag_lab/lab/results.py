@@ -13,20 +13,21 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
-from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
-from ..core.base.safe_text import safe
-from ..core.base.wording import counted, first_few
-from ..core.machine import messages as ms
-from ..core.machine.execution.lost_results import lost
-from ..core.machine.execution.pruning import is_pruned
-from ..core.machine.explain.outdated import why_outdated
-from ..core.machine.explain.turns import failed_agents, why_no_plan
-from ..core.machine.state import RunState
-from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
-from ..core.runs.value import Kept
-from ..runtime.artifacts.results import READ_TIMEOUT
-from ..runtime.publish.results_shown import missing_metric
-from ..runtime.publish.run_view import RunView
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.lost_results import lost
+from hexdag_lab.core.machine.execution.pruning import is_pruned
+from hexdag_lab.core.machine.explain.outdated import why_outdated
+from hexdag_lab.core.machine.explain.turns import failed_agents, why_no_plan
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.artifacts.results import READ_TIMEOUT
+from hexdag_lab.runtime.publish.results_shown import missing_metric
+from hexdag_lab.runtime.publish.run_view import RunView
+
 from .connection.connection import Connection
 from .kernel import run_variable
 from .lazy_results import LazyResults, Unread

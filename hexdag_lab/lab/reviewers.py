@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from ..agents import HumanAgent
-from ..core.base.errors import NotAllowed, Refused
-from ..core.machine import messages as ms
-from ..core.votes.agent import Role, Seat
-from ..runtime.follower import sent
+from hexdag_lab.agents import HumanAgent
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.runtime.follower import sent
+
 from .agents.invitation import invited
 from .agents.seats import seat_of
 from .connection.connection import Connection

@@ -15,63 +15,63 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, Unpack
 
-from ..agents import Agent, name_of
-from ..core.base import screens
-from ..core.base.encoding import composed
-from ..core.base.errors import DagError, SchemaError, UnknownNode
-from ..core.base.safe_text import safe
-from ..core.base.wording import first_few
-from ..core.dag.cells import CELLS, has_regions
-from ..core.dag.changeset import Changeset, Running
-from ..core.dag.code.display.export import ExportedModule
-from ..core.dag.code.proposed_text.changes import with_params
-from ..core.dag.code.proposed_text.names import new_packages
-from ..core.dag.code.secrets import masked
-from ..core.dag.code.source.literals import literal, whole_value
-from ..core.dag.code.source.pieces import dead_defaults
-from ..core.dag.code.source.text_nodes import own_data, own_params
-from ..core.dag.code_change import nodes_of, reloaded, removal
-from ..core.dag.dag import Dag
-from ..core.dag.diff import Diff
-from ..core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of, spec_of
-from ..core.dag.node import name_of as node_name
-from ..core.dag.options import Amount, exact
-from ..core.dag.structure.entry import existing_nodes
-from ..core.machine import messages as ms
-from ..core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
-from ..core.machine.evolve import replayed
-from ..core.machine.execution import pruning
-from ..core.machine.execution.lost_results import lost
-from ..core.machine.execution.run_control import is_idle_queue
-from ..core.machine.explain.diffs import version_code
-from ..core.machine.explain.dry_runs import status_text
-from ..core.machine.explain.pass_cost import versions_cost
-from ..core.machine.explain.story import OrderedEvent, chronicle, story
-from ..core.machine.explain.work import version_at_end
-from ..core.machine.proposals import other_results
-from ..core.machine.proposals.tool_voters import is_left_to_agents
-from ..core.machine.state import RunState, Version
-from ..core.proposals.steer import GRACE, End, Move
-from ..core.runs.budget import Budget
-from ..core.runs.metrics import Direction
-from ..core.runs.run import RunStatus
-from ..core.runs.sandbox import Sandbox
-from ..core.runs.worker import Worker
-from ..core.studies.terms import DEFAULT_COST
-from ..core.votes.agent import Seat
-from ..pickling.pickler import made_of
-from ..runtime.publish.call_list import CallList
-from ..runtime.publish.cases import CaseList
-from ..runtime.publish.conversations.conversation import RecordedConversation
-from ..runtime.publish.conversations.reader import ConversationReader
-from ..runtime.publish.feed import Feed
-from ..runtime.publish.item_list import ItemList
-from ..runtime.publish.item_values import state_in
-from ..runtime.publish.node_output import Line
-from ..runtime.publish.planned_actions import planned_actions
-from ..runtime.publish.receipts import with_study_scores
-from ..runtime.publish.replay_notes import replay_notes
-from ..runtime.publish.results_shown import (
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import DagError, SchemaError, UnknownNode
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.changeset import Changeset, Running
+from hexdag_lab.core.dag.code.display.export import ExportedModule
+from hexdag_lab.core.dag.code.proposed_text.changes import with_params
+from hexdag_lab.core.dag.code.proposed_text.names import new_packages
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.literals import literal, whole_value
+from hexdag_lab.core.dag.code.source.pieces import dead_defaults
+from hexdag_lab.core.dag.code.source.text_nodes import own_data, own_params
+from hexdag_lab.core.dag.code_change import nodes_of, reloaded, removal
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import Diff
+from hexdag_lab.core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of, spec_of
+from hexdag_lab.core.dag.node import name_of as node_name
+from hexdag_lab.core.dag.options import Amount, exact
+from hexdag_lab.core.dag.structure.entry import existing_nodes
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
+from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.execution import pruning
+from hexdag_lab.core.machine.execution.lost_results import lost
+from hexdag_lab.core.machine.execution.run_control import is_idle_queue
+from hexdag_lab.core.machine.explain.diffs import version_code
+from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.explain.pass_cost import versions_cost
+from hexdag_lab.core.machine.explain.story import OrderedEvent, chronicle, story
+from hexdag_lab.core.machine.explain.work import version_at_end
+from hexdag_lab.core.machine.proposals import other_results
+from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.proposals.steer import GRACE, End, Move
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.studies.terms import DEFAULT_COST
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.runtime.publish.call_list import CallList
+from hexdag_lab.runtime.publish.cases import CaseList
+from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.item_list import ItemList
+from hexdag_lab.runtime.publish.item_values import state_in
+from hexdag_lab.runtime.publish.node_output import Line
+from hexdag_lab.runtime.publish.planned_actions import planned_actions
+from hexdag_lab.runtime.publish.receipts import with_study_scores
+from hexdag_lab.runtime.publish.replay_notes import replay_notes
+from hexdag_lab.runtime.publish.results_shown import (
     Comparison,
     comparison,
     item_changes,
@@ -79,13 +79,14 @@ from ..runtime.publish.results_shown import (
     nodes_compared,
     refused,
 )
-from ..runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
-from ..runtime.publish.step_list import RecordedStep
-from ..runtime.publish.tracing import TracedSpans
-from ..worker.calls import as_model
-from ..worker.maps.source import each_of
-from ..worker.results.preview import Preview
-from ..worker.source import SourceText
+from hexdag_lab.runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.runtime.publish.tracing import TracedSpans
+from hexdag_lab.worker.calls import as_model
+from hexdag_lab.worker.maps.source import each_of
+from hexdag_lab.worker.results.preview import Preview
+from hexdag_lab.worker.source import SourceText
+
 from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of

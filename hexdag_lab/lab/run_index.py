@@ -6,18 +6,18 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ..core.base.errors import Refused
-from ..core.base.frozen import FrozenDict
-from ..core.base.serial import loads
-from ..core.machine.proposals.outcomes import lessons
-from ..core.machine.steps.record import MAX_EARLIER_ACTIONS
-from ..core.studies.terms import is_study
-from ..core.votes.credit import ToolCredit, latest_credits
-from ..core.votes.trust import Lesson
-from ..ports import Store
-from ..runtime.journal import store_schema
-from ..runtime.journal.journal import Journal, values_of
-from ..runtime.journal.run_list import deletions, listed_runs, no_such_run
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.machine.proposals.outcomes import lessons
+from hexdag_lab.core.machine.steps.record import MAX_EARLIER_ACTIONS
+from hexdag_lab.core.studies.terms import is_study
+from hexdag_lab.core.votes.credit import ToolCredit, latest_credits
+from hexdag_lab.core.votes.trust import Lesson
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import Journal, values_of
+from hexdag_lab.runtime.journal.run_list import deletions, listed_runs, no_such_run
 
 GOING_ON = ("RUNNING", "PAUSED")
 MAX_EARLIER_RUNS = 50  #: whose actions are read at each start

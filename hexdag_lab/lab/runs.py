@@ -7,31 +7,32 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from ..core.base.errors import Refused, SchemaError
-from ..core.base.frozen import FrozenDict
-from ..core.dag.dag import Dag
-from ..core.machine import messages as ms
-from ..core.machine.execution.pruning import to_make_again
-from ..core.machine.proposals.other_results import restored
-from ..core.machine.proposals.outcomes import lessons
-from ..core.machine.state import RunState
-from ..core.machine.steps.inheritance import actions_to_inherit
-from ..core.machine.steps.record import StepEntry
-from ..core.machine.studies.opening import opened
-from ..core.runs.budget import Budget
-from ..core.runs.cases import QueueTerms
-from ..core.runs.dry_run import DryRun
-from ..core.runs.model_calls import DEFAULT_MODELS, Models
-from ..core.runs.run import NodeState, Outcome
-from ..core.runs.value import Kept
-from ..core.studies.terms import is_study, parent_of
-from ..core.votes.agent import Seat
-from ..core.votes.policies.tool_vote import ToolVote
-from ..core.votes.policy import Policy
-from ..core.votes.trust import Lesson, Standing, Trust, standing
-from ..runtime.follower import Remote
-from ..runtime.journal import store_schema
-from ..runtime.journal.run_list import check_not_being_deleted, deletions
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.pruning import to_make_again
+from hexdag_lab.core.machine.proposals.other_results import restored
+from hexdag_lab.core.machine.proposals.outcomes import lessons
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.inheritance import actions_to_inherit
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.studies.opening import opened
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
+from hexdag_lab.core.runs.run import NodeState, Outcome
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.core.votes.trust import Lesson, Standing, Trust, standing
+from hexdag_lab.runtime.follower import Remote
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.run_list import check_not_being_deleted, deletions
+
 from .agents.invitation import seat_guests, share_catalog
 from .agents.seats import seats_of
 from .connection.connection import Connection

@@ -10,13 +10,13 @@ from itertools import takewhile
 from textwrap import dedent
 from typing import Any
 
-from ..core.base.errors import HexdagError, SchemaError, StaleBase
-from ..core.base.frozen import FrozenDict
-from ..core.base.limits import limited_nesting
-from ..core.base.persistent.overlay import Overlay
-from ..core.dag.changeset import Changeset
-from ..core.dag.code.display.text_diff import FunctionText
-from ..core.dag.code.proposed_text.changes import (
+from hexdag_lab.core.base.errors import HexdagError, SchemaError, StaleBase
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.limits import limited_nesting
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.code.proposed_text.changes import (
     change_to,
     check_changeable,
     checked_removals,
@@ -24,27 +24,34 @@ from ..core.dag.code.proposed_text.changes import (
     texts_by_node,
     with_params,
 )
-from ..core.dag.code.proposed_text.names import check_bindings, check_classes, check_imports, check_withheld, resolved
-from ..core.dag.code.proposed_text.parsing import checked_parameters, entry_function, find_entry
-from ..core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.signature.annotations import hints
-from ..core.dag.code.signature.params import objects_in, params_of
-from ..core.dag.code.source.capture import definitions_of
-from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.code.source.text_nodes import is_text, own_params, undecorated
-from ..core.dag.code.syntax import Function, names_in, parsed
-from ..core.dag.code_change import reloaded, with_code_of
-from ..core.dag.conflict import Conflict
-from ..core.dag.dag import Dag
-from ..core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
-from ..core.machine.state import RunState
-from ..core.runs.run import is_set_by_hand
-from ..pickling.encrypted_code import from_blob, without_key
-from ..pickling.pickler import Classes
-from ..pickling.ship import source_in
-from ..runtime.artifacts.shipping import Shipping
-from ..worker.source import SourceText
+from hexdag_lab.core.dag.code.proposed_text.names import (
+    check_bindings,
+    check_classes,
+    check_imports,
+    check_withheld,
+    resolved,
+)
+from hexdag_lab.core.dag.code.proposed_text.parsing import checked_parameters, entry_function, find_entry
+from hexdag_lab.core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.signature.annotations import hints
+from hexdag_lab.core.dag.code.signature.params import objects_in, params_of
+from hexdag_lab.core.dag.code.source.capture import definitions_of
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from hexdag_lab.core.dag.code.syntax import Function, names_in, parsed
+from hexdag_lab.core.dag.code_change import reloaded, with_code_of
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import is_set_by_hand
+from hexdag_lab.pickling.encrypted_code import from_blob, without_key
+from hexdag_lab.pickling.pickler import Classes
+from hexdag_lab.pickling.ship import source_in
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.worker.source import SourceText
+
 from .parameter_values import checked_values, value_classes
 
 

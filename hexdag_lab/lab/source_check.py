@@ -11,17 +11,17 @@ from dataclasses import replace
 from itertools import pairwise, zip_longest
 from pathlib import Path
 
-from ..core.base.secrets import is_same_but_for_masks
-from ..core.dag.cells import CELLS, cells_in, files_in, is_notebook, is_run
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.syntax import lines_of
-from ..core.dag.forms import form_of
-from ..core.dag.regions import tidied_regions, tidying_in
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import openings
-from ..core.runs.files import NO_FILES, Files, Site
-from ..core.studies.file_plan import FilePlan
-from ..worker.files.stamps import Disk
+from hexdag_lab.core.base.secrets import is_same_but_for_masks
+from hexdag_lab.core.dag.cells import CELLS, cells_in, files_in, is_notebook, is_run
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.regions import tidied_regions, tidying_in
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import openings
+from hexdag_lab.core.runs.files import NO_FILES, Files, Site
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.worker.files.stamps import Disk
 
 #: Lines that cannot change a score: comments, and a look at a table.
 _HARMLESS = re.compile(r"#.*|%matplotlib.*|(print|display)\([^()]*\)|\w+(\.shape|\.(head|tail|info|describe)\(\d*\))")

@@ -6,10 +6,11 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Collection
 
-from ..core.machine import messages as ms
-from ..core.machine.model_calls.cost_guard import open_holds
-from ..core.machine.proposals.proposals import may_steer
-from ..core.machine.state import RunState
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls.cost_guard import open_holds
+from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.state import RunState
+
 from .connection.connection import Connection
 
 Condition = Callable[[RunState], bool]

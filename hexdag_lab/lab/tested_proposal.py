@@ -7,15 +7,16 @@ from fractions import Fraction
 from numbers import Integral
 from typing import Any, Self
 
-from ..core.base.errors import Refused
-from ..core.base.safe_text import safe_line
-from ..core.base.wording import first_few
-from ..core.evidence.case_summary import CasesSummary
-from ..core.evidence.figures import HoldoutVerdict
-from ..core.machine.case_tests.results import summary_of, test_of
-from ..core.machine.explain.case_report import case_report, report_lines
-from ..core.machine.state import RunState
-from ..runtime.publish.tested_cases import CasesResult
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.machine.case_tests.results import summary_of, test_of
+from hexdag_lab.core.machine.explain.case_report import case_report, report_lines
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.publish.tested_cases import CasesResult
+
 from .connection.connection import Connection
 from .results import warn_user
 from .waiting import awaited, wait

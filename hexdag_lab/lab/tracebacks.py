@@ -8,12 +8,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
 
-from ..core.base.errors import Refused, RunFailed
-from ..core.base.safe_text import safe
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.syntax import lines_of
-from ..core.runs.run import Failure
-from ..worker.failures import FRAME, frames_in, shortened, user_frames, with_sources
+from hexdag_lab.core.base.errors import Refused, RunFailed
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.worker.failures import FRAME, frames_in, shortened, user_frames, with_sources
+
 from .kernel import current_shell
 
 CONTEXT = 2  #: lines of a cell before and after the one that failed

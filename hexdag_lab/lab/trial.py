@@ -6,21 +6,22 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ..core.base.errors import RunFailed, SchemaError
-from ..core.base.safe_text import safe_line
-from ..core.base.screens import bundle
-from ..core.dag.node import NodeRef, name_of
-from ..core.machine import messages as ms
-from ..core.machine.state import RunState
-from ..core.machine.trials.record import TrialPlan
-from ..core.runs.run import NodeState, Trial, Tried
-from ..runtime.publish.conversations.conversation import RecordedConversation
-from ..runtime.publish.conversations.reader import ConversationReader
-from ..runtime.publish.conversations.rewinds import rewound_in
-from ..runtime.publish.run_view import RunView, preview
-from ..runtime.publish.step_list import RecordedStep
-from ..runtime.publish.trial_reader import TrialReader
-from ..worker.results.preview import Preview
+from hexdag_lab.core.base.errors import RunFailed, SchemaError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.dag.node import NodeRef, name_of
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.trials.record import TrialPlan
+from hexdag_lab.core.runs.run import NodeState, Trial, Tried
+from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.conversations.rewinds import rewound_in
+from hexdag_lab.runtime.publish.run_view import RunView, preview
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.runtime.publish.trial_reader import TrialReader
+from hexdag_lab.worker.results.preview import Preview
+
 from .connection.connection import Connection
 from .tracebacks import caused_by
 from .waiting import await_preview, wait

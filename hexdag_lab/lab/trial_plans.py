@@ -6,20 +6,20 @@ import json
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief, builtin
-from ..core.base.wording import counted
-from ..core.dag.changeset import Changeset
-from ..core.machine.state import RunState
-from ..core.machine.trials.record import Rewind, TrialPlan
-from ..core.runs.items import ItemChoice
-from ..core.runs.question import misfit
-from ..core.runs.steps import StepOutcome
-from ..core.runs.value import Kept
-from ..runtime.publish.run_view import RunView, step_reader
-from ..runtime.publish.step_list import RecordedStep
-from ..worker.maps.outcomes import MAX_TEXT, key_text
-from ..worker.results.value_text import value_text
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief, builtin
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.trials.record import Rewind, TrialPlan
+from hexdag_lab.core.runs.items import ItemChoice
+from hexdag_lab.core.runs.question import misfit
+from hexdag_lab.core.runs.steps import StepOutcome
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.publish.run_view import RunView, step_reader
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.worker.maps.outcomes import MAX_TEXT, key_text
+from hexdag_lab.worker.results.value_text import value_text
 
 AS_RECORDED: Any = ...  #: the default of `result=`, since None is a result
 

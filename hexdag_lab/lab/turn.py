@@ -6,12 +6,13 @@ import time
 from collections.abc import Generator
 from typing import Any
 
-from ..core.base.errors import HexdagError, Refused
-from ..core.base.safe_text import safe
-from ..core.machine import messages as ms
-from ..core.machine.explain.turns import activity
-from ..core.machine.state import RunState
-from ..core.proposals.turn import AgentTurn
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.explain.turns import activity
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.turn import AgentTurn
+
 from .connection.connection import Connection
 from .proposal import ProposalHandle
 from .waiting import awaited, wait

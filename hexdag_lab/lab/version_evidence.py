@@ -7,26 +7,27 @@ from dataclasses import replace
 from math import isclose
 from typing import NamedTuple
 
-from ..core.base.errors import HexdagError, SchemaError
-from ..core.base.safe_text import safe_line
-from ..core.base.wording import counted, shortened
-from ..core.dag.cells import CELLS, has_regions
-from ..core.dag.changeset import Changeset
-from ..core.evidence.evidence import Evidence
-from ..core.evidence.finding import Finding, caution, not_run, remark
-from ..core.evidence.verdict_rule import MeasuredChange, confidence_for, rule_on
-from ..core.machine.execution.pruning import PRUNED, is_pruned
-from ..core.machine.explain.work import current_results, ended_in, objective_in, records_in, scored_in
-from ..core.machine.studies.opening import terms_of
-from ..core.machine.studies.repeats import only_seeds
-from ..core.runs.metrics import Direction, Ranking
-from ..core.runs.result_metrics import VALUE, journaled_direction, journaled_metric
-from ..core.runs.run import NodeRecord, NodeState
-from ..core.runs.value import Kept
-from ..runtime.publish.run_view import RunView, preview_in
-from ..worker.scores.measure import LONGEST_WHY, numbers_of
-from ..worker.scores.paired import PairedMeasure, measure_pair
-from ..worker.scores.score import Score
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, shortened
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, remark
+from hexdag_lab.core.evidence.verdict_rule import MeasuredChange, confidence_for, rule_on
+from hexdag_lab.core.machine.execution.pruning import PRUNED, is_pruned
+from hexdag_lab.core.machine.explain.work import current_results, ended_in, objective_in, records_in, scored_in
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.machine.studies.repeats import only_seeds
+from hexdag_lab.core.runs.metrics import Direction, Ranking
+from hexdag_lab.core.runs.result_metrics import VALUE, journaled_direction, journaled_metric
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.publish.run_view import RunView, preview_in
+from hexdag_lab.worker.scores.measure import LONGEST_WHY, numbers_of
+from hexdag_lab.worker.scores.paired import PairedMeasure, measure_pair
+from hexdag_lab.worker.scores.score import Score
+
 from .connection.connection import Connection
 from .results import LAZY, read_result
 from .scored_rows.of_versions import PairedPasses, VersionPass

@@ -17,24 +17,25 @@ from functools import partial
 from math import inf
 from typing import Any
 
-from ..core.base.errors import HexdagError, Refused, WouldBlock
-from ..core.machine.execution.concurrency import MAIN, at_work, lane_of, limit_of
-from ..core.machine.execution.holds import HeldNodes
-from ..core.machine.execution.readiness import current_wave
-from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
-from ..core.machine.model_calls.cost_guard import open_holds, why_held
-from ..core.machine.proposals.apply_proposal import missing_votes
-from ..core.machine.questions.questions import may_answer, unanswered
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal, ProposalState
-from ..core.runs.question import Question
-from ..core.runs.run import NodeState, RunStatus
-from ..core.runs.value import Kept
-from ..core.votes.policy import Verdict
-from ..runtime.artifacts.results import Tell
-from ..runtime.publish.feed import Feed
-from ..runtime.thread import result
-from ..worker.results.preview import awaited_for
+from hexdag_lab.core.base.errors import HexdagError, Refused, WouldBlock
+from hexdag_lab.core.machine.execution.concurrency import MAIN, at_work, lane_of, limit_of
+from hexdag_lab.core.machine.execution.holds import HeldNodes
+from hexdag_lab.core.machine.execution.readiness import current_wave
+from hexdag_lab.core.machine.explain.needed import describe_wait, needed_for, rejected_by
+from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.run import NodeState, RunStatus
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.policy import Verdict
+from hexdag_lab.runtime.artifacts.results import Tell
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.thread import result
+from hexdag_lab.worker.results.preview import awaited_for
+
 from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing

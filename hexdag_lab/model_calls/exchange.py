@@ -14,7 +14,8 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
-from ..step_tickets import Decision
+from hexdag_lab.step_tickets import Decision
+
 from .failures import BUSY
 from .pacing.pacer import PaceableTicket, PacedCall
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future

@@ -11,8 +11,9 @@ from functools import lru_cache
 from math import ceil
 from typing import TYPE_CHECKING
 
-from ..core.base.frozen import FrozenDict
-from ..core.runs.model_calls import DEFAULT_MODELS, MILLION, Models
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, MILLION, Models
+
 from .formats.bedrock import BedrockConverse
 from .formats.format import ModelAnswer, TokenUsage
 

@@ -6,9 +6,10 @@ import re
 from collections.abc import Mapping
 from urllib.parse import urlsplit
 
-from ..core.base.errors import HexdagError
-from ..core.base.wording import shortened
-from ..core.runs.model_calls import ModelRoute
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.model_calls import ModelRoute
+
 from .failures import describe_error
 from .formats import format_of
 from .formats.format import ApiFormat, Json

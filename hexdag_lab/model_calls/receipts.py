@@ -8,11 +8,12 @@ from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from hashlib import sha256
 
-from ..core.base.field_types import encodable
-from ..core.base.frozen import FrozenDict
-from ..core.base.secrets import masked_known
-from ..core.base.wording import shortened
-from ..core.runs.model_calls import FREE, CallIntent, CallReceipt, ModelRoute, Models
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.model_calls import FREE, CallIntent, CallReceipt, ModelRoute, Models
+
 from .failures import describe_error, has_provider_failed
 from .formats.format import ModelAnswer, TokenUsage, tier_in
 from .prices import price_of, price_of_answer, rates_shown

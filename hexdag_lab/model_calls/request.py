@@ -12,7 +12,8 @@ from functools import cached_property, lru_cache
 from hashlib import sha256
 from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
-from ..core.base.secrets import is_named_secret
+from hexdag_lab.core.base.secrets import is_named_secret
+
 from .formats import format_of
 from .formats.format import ApiFormat, Json, TokenUsage, as_object
 

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 
-from ..import_hooks import on_import
+from hexdag_lab.import_hooks import on_import
+
 from .recorder import follow_threads
 from .stacks import STACKS
 

@@ -15,10 +15,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ..core.base.errors import SchemaError
-from ..core.base.secrets import masked_known
-from ..core.runs.model_calls import CallText
-from ..core.runs.value import Kept
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.runs.model_calls import CallText
+from hexdag_lab.core.runs.value import Kept
+
 from .formats import format_of
 from .formats.format import ChatMessage, ModelAnswer, as_object, well_formed
 from .request import ModelRequest

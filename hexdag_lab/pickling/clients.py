@@ -26,14 +26,15 @@ from typing import Any
 
 from cloudpickle import cloudpickle as inner
 
-from ..core.base.canon import canonical, digest
-from ..core.base.errors import HexdagError
-from ..core.base.wording import listed
-from ..core.dag.code.identity.clients.libraries import held_by, library_of
-from ..core.dag.code.identity.clients.recipe import ClientRecipe, Variable, remember
-from ..core.dag.code.identity.full_digest import FullDigest
-from ..core.dag.code.identity.reading import Reading
-from ..core.dag.code.secrets import is_secret
+from hexdag_lab.core.base.canon import canonical, digest
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.identity.clients.libraries import held_by, library_of
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, Variable, remember
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.secrets import is_secret
+
 from .conversations import count_messages
 from .loop_connections import separate_by_loop
 from .traits import agents_reached

@@ -17,9 +17,10 @@ from types import FunctionType, ModuleType
 from typing import Any, Literal, NamedTuple
 from weakref import WeakValueDictionary
 
-from ..core.base.wording import first_few
-from ..core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
-from ..core.dag.code.references import cells_of, is_own_code, own_variables
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
+from hexdag_lab.core.dag.code.references import cells_of, is_own_code, own_variables
+
 from .clients import ClientNotBuilt
 from .global_objects import ObjectPart, tool_options, walk_globals
 from .node_setup import advise_setup

@@ -6,7 +6,7 @@ import sys
 from contextvars import Context, ContextVar
 from typing import Any
 
-from ..core.dag.code.identity.clients.finding import variable_of
+from hexdag_lab.core.dag.code.identity.clients.finding import variable_of
 
 
 def reduced(value: Any) -> tuple[Any, ...] | None:

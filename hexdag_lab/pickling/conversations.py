@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
-from ..core.dag.code.identity.clients.unpicklable import attributes_of, is_instance
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import attributes_of, is_instance
+
 from .global_objects import ObjectPart, tool_options, walk_globals
 
 MAX_PARTS = 500  #: of one global

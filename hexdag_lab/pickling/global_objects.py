@@ -9,10 +9,10 @@ from itertools import islice
 from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
-from ..core.dag.code.identity.clients.unpicklable import SCALARS, attributes_of
-from ..core.dag.code.identity.live_objects import is_live
-from ..core.dag.code.own_code import THIS, is_own, package_of
-from ..core.dag.code.references import cells_of, globals_of, is_own_code, names_in_code, own_variables
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS, attributes_of
+from hexdag_lab.core.dag.code.identity.live_objects import is_live
+from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
+from hexdag_lab.core.dag.code.references import cells_of, globals_of, is_own_code, names_in_code, own_variables
 
 MAX_ITEMS = 300  #: of one container; a longer one holds data
 MAX_DEPTH = 20

@@ -21,7 +21,8 @@ from typing import Any, Literal
 from uuid import uuid4
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from ..core.dag.code.identity.clients.finding import variable_of
+from hexdag_lab.core.dag.code.identity.clients.finding import variable_of
+
 from .clients import building_scope
 
 with suppress(ImportError):  # Windows has none, and must get as far as the advice to use WSL

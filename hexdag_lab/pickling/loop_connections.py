@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from ..core.dag.code.identity.clients.libraries import held_by
+from hexdag_lab.core.dag.code.identity.clients.libraries import held_by
 
 _lock = threading.Lock()
 

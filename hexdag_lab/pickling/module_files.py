@@ -13,10 +13,11 @@ from importlib.util import decode_source, resolve_name
 from types import CodeType
 from typing import NamedTuple
 
-from ..core.dag.code.own_code import THIS, is_library_file
-from ..core.dag.code.packages import file_of, place_of, spec_of_module
-from ..core.dag.code.references import codes_in
-from ..core.runs.settings import SettingPlace
+from hexdag_lab.core.dag.code.own_code import THIS, is_library_file
+from hexdag_lab.core.dag.code.packages import file_of, place_of, spec_of_module
+from hexdag_lab.core.dag.code.references import codes_in
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from .settings.module_state import state_of
 
 NEVER_OWN = frozenset({"__main__", THIS, *sys.stdlib_module_names})

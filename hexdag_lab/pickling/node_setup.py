@@ -8,8 +8,9 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from ..core.dag.code.identity.assigned_globals import assignments
-from ..core.dag.code.references import module_of
+from hexdag_lab.core.dag.code.identity.assigned_globals import assignments
+from hexdag_lab.core.dag.code.references import module_of
+
 from .clients import ClientNotBuilt, give_to_recipes
 
 Supervise = Callable[[Callable[[], None]], object]

@@ -16,8 +16,8 @@ from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ..core.dag.code.identity.live_objects import is_live
-from ..core.dag.code.own_code import is_own, package_of
+from hexdag_lab.core.dag.code.identity.live_objects import is_live
+from hexdag_lab.core.dag.code.own_code import is_own, package_of
 
 MAX_PARTS = 20_000  #: values of one module that are searched, the nearest first
 MAX_ITEMS = 1000  #: of one container; a longer one holds data

@@ -31,7 +31,8 @@ from uuid import uuid4
 import cloudpickle
 from cloudpickle import cloudpickle as inner
 
-from ..core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import is_library_file
+
 from . import sent_modules
 
 Classes = Mapping[tuple[str, str], type]

@@ -33,34 +33,35 @@ from typing import Any, NamedTuple
 import cloudpickle
 from cloudpickle import cloudpickle as inner
 
-from ..core.base.errors import SchemaError
-from ..core.base.typed import Typed
-from ..core.dag.code import own_code
-from ..core.dag.code.identity.assigned_globals import assigned_globals
-from ..core.dag.code.identity.clients.finding import (
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.typed import Typed
+from hexdag_lab.core.dag.code import own_code
+from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
+from hexdag_lab.core.dag.code.identity.clients.finding import (
     NO_VARIABLE,
     Unbuildable,
     import_of_agent,
     recipe_in_module,
     recipe_of,
 )
-from ..core.dag.code.identity.clients.libraries import (
+from hexdag_lab.core.dag.code.identity.clients.libraries import (
     has_client,
     is_client,
     is_compiled_graph,
     keeps_conversation,
     library_of,
 )
-from ..core.dag.code.identity.clients.recipe import ClientRecipe
-from ..core.dag.code.identity.clients.unpicklable import is_instance
-from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
-from ..core.dag.code.identity.function_code import code_of
-from ..core.dag.code.identity.live_objects import is_live
-from ..core.dag.code.identity.reading import Reading
-from ..core.dag.code.references import globals_of, is_own_code, module_of
-from ..core.dag.code.signature.params import as_given, objects_in
-from ..core.dag.node import Node, NodeSpec
-from ..core.studies.node_prompts import NewTexts, replace_strings
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import is_instance
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
+from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.dag.code.identity.live_objects import is_live
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.references import globals_of, is_own_code, module_of
+from hexdag_lab.core.dag.code.signature.params import as_given, objects_in
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.studies.node_prompts import NewTexts, replace_strings
+
 from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .comparison import Fact, compare, facts_of
 from .conversations import count_messages

@@ -8,9 +8,9 @@ import pickletools
 import re
 from collections.abc import Callable
 
-from ..core.base.canon import canonical, digest
-from ..core.dag.code.identity.clients.recipe import ClientRecipe, unshared_recipe
-from ..core.studies.node_prompts import NewTexts, replace_strings, strings_in
+from hexdag_lab.core.base.canon import canonical, digest
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, unshared_recipe
+from hexdag_lab.core.studies.node_prompts import NewTexts, replace_strings, strings_in
 
 _CLASS_ID = re.compile(r"[0-9a-f]{32}(-[0-9a-f]{16})")
 

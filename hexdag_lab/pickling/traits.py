@@ -6,14 +6,14 @@ import sys
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ..core.base.canon import canonical, digest
-from ..core.base.secrets import HIDDEN
-from ..core.dag.code.identity.clients.finding import variable_of
-from ..core.dag.code.identity.clients.libraries import held_by, keeps_conversation
-from ..core.dag.code.identity.clients.recipe import ClientRecipe, summary_of
-from ..core.dag.code.identity.full_digest import FullDigest
-from ..core.dag.code.references import is_own_code
-from ..core.dag.code.secrets import masked_code
+from hexdag_lab.core.base.canon import canonical, digest
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.dag.code.identity.clients.finding import variable_of
+from hexdag_lab.core.dag.code.identity.clients.libraries import held_by, keeps_conversation
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe, summary_of
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
+from hexdag_lab.core.dag.code.references import is_own_code
+from hexdag_lab.core.dag.code.secrets import masked_code
 
 
 class Traits(NamedTuple):

@@ -6,9 +6,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from ..core.evidence.finding import caution
-from ..lab import Lab
-from ..lab.study.reviewers import check_reviewers
+from hexdag_lab.core.evidence.finding import caution
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.study.reviewers import check_reviewers
+
 from .cell_search import Opening, Search
 from .improve import prepare_study
 from .reporting.report import Report

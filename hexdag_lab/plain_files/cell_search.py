@@ -10,19 +10,20 @@ from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeVar
 
-from ..core.base import screens
-from ..core.base.errors import AlreadyDecided, Refused
-from ..core.base.safe_text import safe
-from ..core.evidence.finding import Finding, caution, worst_first
-from ..core.proposals.proposal import ProposalState
-from ..core.studies.file_plan import FilePlan
-from ..core.studies.plan_text import finding_rows, format_rows
-from ..file_changes.histories import open_history
-from ..file_changes.history.history import FileHistory
-from ..lab import ProposalHandle, Study
-from ..lab.kernel import current_shell, in_main_thread
-from ..lab.lab import connection_of
-from ..lab.tracebacks import short_refusals
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import AlreadyDecided, Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.evidence.finding import Finding, caution, worst_first
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_text import finding_rows, format_rows
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.lab import ProposalHandle, Study
+from hexdag_lab.lab.kernel import current_shell, in_main_thread
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.tracebacks import short_refusals
+
 from .reporting.report import Report
 from .reporting.run_progress import RunProgress
 from .source.running_cell import RunningCell, find_notebook

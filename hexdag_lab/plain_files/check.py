@@ -10,10 +10,11 @@ from functools import partial
 from os import PathLike
 from typing import TYPE_CHECKING, NamedTuple
 
-from ..core.runs.sandbox import Sandbox
-from ..lab import Lab
-from ..lab.tracebacks import short_refusals
-from ..worker.sandbox.confine import obstacle
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.tracebacks import short_refusals
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .cell_check import check_in_cell
 from .cell_search import Search
 from .judging.first_stage import CellReporter, CheckedFile, Reporter, check_file

@@ -6,13 +6,14 @@ import os
 from os import PathLike
 from pathlib import Path
 
-from ..core.base.errors import Refused
-from ..file_changes.histories import history_in_store, open_history, store_of_history
-from ..file_changes.history.history import FileHistory
-from ..lab import Lab
-from ..lab.lab import DEFAULT_STORE
-from ..lab.pull.changed_cells import read_document
-from ..lab.tracebacks import short_refusals
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.file_changes.histories import history_in_store, open_history, store_of_history
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import DEFAULT_STORE
+from hexdag_lab.lab.pull.changed_cells import read_document
+from hexdag_lab.lab.tracebacks import short_refusals
+
 from .running.confinement.child import INSIDE
 from .running.execution.running import NestedImprove
 from .source.namesakes import find_namesakes

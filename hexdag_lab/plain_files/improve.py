@@ -11,12 +11,13 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..agents import Agent
-from ..core.evidence.finding import caution, remark
-from ..core.runs.sandbox import Sandbox
-from ..lab import Lab, Study
-from ..lab.study.reviewers import check_reviewers
-from ..lab.tracebacks import short_refusals
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.evidence.finding import caution, remark
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.lab import Lab, Study
+from hexdag_lab.lab.study.reviewers import check_reviewers
+from hexdag_lab.lab.tracebacks import short_refusals
+
 from .cell_search import Opening, Search
 from .reporting.report import Report
 from .reporting.study_report import check_before_study

@@ -14,11 +14,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..core.base.errors import SchemaError
-from ..core.dag.cells import after_fixed, numbered, place, statements_of
-from ..core.dag.looks import FOLD_IS_HIDDEN, split_look
-from ..worker import context
-from ..worker.sandbox.confine import obstacle
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.cells import after_fixed, numbered, place, statements_of
+from hexdag_lab.core.dag.looks import FOLD_IS_HIDDEN, split_look
+from hexdag_lab.worker import context
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .probes.false_labels import USES_LABELS
 from .probes.probed_change import agree
 from .rows.labels import Array, are_equal

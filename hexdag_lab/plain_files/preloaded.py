@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ..worker.sandbox.libraries import warm_up_sklearn
+from hexdag_lab.worker.sandbox.libraries import warm_up_sklearn
+
 from .judging import first_stage, reruns
 from .judging.comparison import intervals
 from .judging.folds import preparation

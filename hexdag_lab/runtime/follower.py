@@ -14,18 +14,19 @@ from concurrent.futures import Future
 from contextlib import AbstractContextManager, AsyncExitStack, suppress
 from typing import Any
 
-from ..blobs import FileBlobs
-from ..core.base.errors import HexdagError, NotFinished, Refused, StoreUnavailable, error_with_fix
-from ..core.machine.decide import unasked
-from ..core.machine.events import AnyEvent
-from ..core.machine.messages import DECISIONS, Message
-from ..core.machine.proposals.signatures import Signable
-from ..core.machine.questions.questions import unanswered
-from ..core.machine.state import RunState
-from ..core.runs.region import Region
-from ..core.runs.value import Kept
-from ..core.runs.worker import Worker
-from ..ports import CommitRefused, Store, StoreAway
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, Refused, StoreUnavailable, error_with_fix
+from hexdag_lab.core.machine.decide import unasked
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.messages import DECISIONS, Message
+from hexdag_lab.core.machine.proposals.signatures import Signable
+from hexdag_lab.core.machine.questions.questions import unanswered
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.region import Region
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.ports import CommitRefused, Store, StoreAway
+
 from .agents.agent_runner import AgentRunner, Door, Functions
 from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping

@@ -7,7 +7,7 @@ import socket
 import sys
 from pathlib import Path
 
-from ..core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import HexdagError
 
 _BOOT = "boot"
 

@@ -42,7 +42,7 @@ def remove_folder(folder: Path) -> None:
     shutil.rmtree(gone, ignore_errors=True)
     shutil.rmtree(folder, ignore_errors=True)
     if gone.exists():  # an overlay leaves a folder without permissions
-        from ..worker.sandbox.servers import remove_tree
+        from hexdag_lab.worker.sandbox.servers import remove_tree
 
         remove_tree(gone)
 

@@ -17,9 +17,9 @@ from contextlib import suppress
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
-from ..core.base.errors import HexdagError
-from ..interpreter_settings import YOUNG as YOUNG
-from ..interpreter_settings import Borrowed, garbage
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.interpreter_settings import YOUNG as YOUNG
+from hexdag_lab.interpreter_settings import Borrowed, garbage
 
 T = TypeVar("T")
 

@@ -9,19 +9,20 @@ from functools import partial
 from random import Random
 from typing import Any, Protocol
 
-from ..core.base.frozen import FrozenDict
-from ..core.dag.changeset import Changeset
-from ..core.dag.dag import Dag
-from ..core.machine import messages as ms
-from ..core.machine.state import AgentHold, RunState
-from ..core.proposals.steer import End, Move
-from ..core.runs.attempt import Task
-from ..core.runs.budget import Budget
-from ..core.runs.question import Ask
-from ..core.runs.run import RunStatus
-from ..core.votes.agent import Seat
-from ..core.votes.ballot import Choice
-from ..core.votes.policy import Policy
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import AgentHold, RunState
+from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policy import Policy
+
 from . import crowd
 from .outcome import SeenTransitions
 from .simpool import SimPool

@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from ..core.base.persistent.merkle import MerkleMap
-from ..core.base.persistent.overlay import Overlay
-from ..core.dag.dag import Dag
-from ..core.machine import events as ev
-from ..core.machine.state import RunState
+from hexdag_lab.core.base.persistent.merkle import MerkleMap
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
 
 ResultNotes = Mapping[Any, Mapping[str, Any]]
 

@@ -13,13 +13,14 @@ from random import Random
 from statistics import mean
 from typing import Any, Protocol
 
-from ..core.dag.dag import Dag
-from ..core.machine import messages as ms
-from ..core.machine.execution.attempts import NOTHING
-from ..core.runs.attempt import Task
-from ..core.runs.run import Failure
-from ..core.runs.sandbox import Measure, ScoreComparison
-from ..core.runs.value import Kept
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempts import NOTHING
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.sandbox import Measure, ScoreComparison
+from hexdag_lab.core.runs.value import Kept
+
 from .simpool import Broken
 
 ROWS = 10  #: of the sequence that an objective or a holdout gives

@@ -19,7 +19,8 @@ from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ..ports import CommitRefused, Row, Store
+from hexdag_lab.ports import CommitRefused, Row, Store
+
 from .promises import (
     LONG,
     TIMEOUT,

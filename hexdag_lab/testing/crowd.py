@@ -7,23 +7,23 @@ from fractions import Fraction
 from random import Random
 from typing import Any, Literal
 
-from ..core.base.canon import digest
-from ..core.base.errors import DagError, Refused
-from ..core.dag.changeset import Changeset
-from ..core.dag.code.identity.function_code import Code, Param
-from ..core.dag.code.signature.callback import Callback
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine.proposals.other_results import rerun, rerun_stale, retried, reverted, set_by_hand
-from ..core.machine.state import RunState
-from ..core.runs.budget import Budget
-from ..core.runs.question import Ask
-from ..core.runs.value import Kept
-from ..core.votes.agent import Role, Seat
-from ..core.votes.ballot import Choice
-from ..core.votes.policies.people import HumanApproval, OwnerDecides, Veto
-from ..core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
-from ..core.votes.policy import Deadline, Policy
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.base.errors import DagError, Refused
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
+from hexdag_lab.core.dag.code.signature.callback import Callback
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.proposals.other_results import rerun, rerun_stale, retried, reverted, set_by_hand
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides, Veto
+from hexdag_lab.core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
+from hexdag_lab.core.votes.policy import Deadline, Policy
 
 OWNER = "ann"
 WEIGHTS = (Fraction(0), Fraction(1, 3), Fraction(1, 2), Fraction(4, 5), Fraction(1), Fraction(2))

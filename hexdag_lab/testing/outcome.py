@@ -6,11 +6,11 @@ from collections import Counter
 from hashlib import sha256
 from typing import NamedTuple
 
-from ..core.base.serial import loads
-from ..core.machine.events import AnyEvent
-from ..core.machine.evolve import evolve
-from ..core.machine.explain.story import sentence
-from ..core.machine.state import RunState
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.explain.story import sentence
+from hexdag_lab.core.machine.state import RunState
 
 Transition = tuple[str, str]
 START = 1000.0  #: unix seconds at which every world begins

@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import NoReturn
 
-from ..core.base.errors import SchemaError
-from ..ports import CommitRefused, Lease, Row, Store
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.ports import CommitRefused, Lease, Row, Store
 
 MakeStore = Callable[[], Store]
 

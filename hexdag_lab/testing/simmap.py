@@ -10,14 +10,14 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from ..core.dag.code.identity.function_code import Param
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine import events as ev
-from ..core.runs.attempt import Task
-from ..core.runs.items import FailedItem, ItemReport
-from ..core.runs.shards import ItemLease, ShardPlan, ShardReport
-from ..core.runs.value import Kept
+from hexdag_lab.core.dag.code.identity.function_code import Param
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.items import FailedItem, ItemReport
+from hexdag_lab.core.runs.shards import ItemLease, ShardPlan, ShardReport
+from hexdag_lab.core.runs.value import Kept
 
 SOURCE = "items"
 AT_ONCE = 3

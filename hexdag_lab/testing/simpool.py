@@ -19,18 +19,19 @@ from hashlib import sha256
 from random import Random
 from typing import Any, NamedTuple, Protocol
 
-from ..core.dag.changeset import Changeset
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine import effects as ef
-from ..core.machine import messages as ms
-from ..core.machine.state import RunState
-from ..core.runs.attempt import Input, Task
-from ..core.runs.model_calls import CallReport, Grants, MapReport
-from ..core.runs.question import Ask
-from ..core.runs.run import Claim, Failure
-from ..core.runs.shards import ItemLease
-from ..core.runs.value import Kept
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import Input, Task
+from hexdag_lab.core.runs.model_calls import CallReport, Grants, MapReport
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.run import Claim, Failure
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.value import Kept
+
 from .simmap import SimMap, SimShard
 
 STEPS = 3  #: of a node with safe points

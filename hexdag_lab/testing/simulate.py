@@ -18,13 +18,13 @@ from math import prod
 from random import Random
 from typing import Any, NamedTuple
 
-from ..core.votes.agent import Seat, weight_of
-from ..core.votes.ballot import Ballot, Choice
-from ..core.votes.policies.log_odds import LogOdds
-from ..core.votes.policies.presets import committee
-from ..core.votes.policies.weights import Majority, Supermajority, Unanimous
-from ..core.votes.policy import Electorate, Policy, Verdict
-from ..core.votes.trust import Lesson, Trust
+from hexdag_lab.core.votes.agent import Seat, weight_of
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.log_odds import LogOdds
+from hexdag_lab.core.votes.policies.presets import committee
+from hexdag_lab.core.votes.policies.weights import Majority, Supermajority, Unanimous
+from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
+from hexdag_lab.core.votes.trust import Lesson, Trust
 
 MAX_ENUMERATED = 10  #: up to this many voters, all combinations of votes are evaluated
 DRAWN = 2_000  #: random combinations for more voters

@@ -8,23 +8,24 @@ from functools import partial
 from random import Random
 from typing import Any, Protocol
 
-from ..core.base.canon import digest
-from ..core.base.errors import DagError
-from ..core.base.frozen import FrozenDict
-from ..core.dag.changeset import Changeset
-from ..core.dag.code.identity.function_code import Code, Param
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine import messages as ms
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import basis_of, opened, openings, unready
-from ..core.machine.studies.progress import NEVER
-from ..core.machine.studies.scope import unfit_graph
-from ..core.runs.experiment import BASELINE
-from ..core.runs.sandbox import Measure, Sandbox
-from ..core.studies.terms import Basis, StudyTerms, study_id
-from ..core.votes.agent import Role, Seat
-from ..core.votes.ballot import Choice
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import basis_of, opened, openings, unready
+from hexdag_lab.core.machine.studies.progress import NEVER
+from hexdag_lab.core.machine.studies.scope import unfit_graph
+from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.core.runs.sandbox import Measure, Sandbox
+from hexdag_lab.core.studies.terms import Basis, StudyTerms, study_id
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import Choice
+
 from .confined_pool import BASELINE_SCORE, ROWS, ConfinedPool
 from .crowd import CHOICES, OWNER
 

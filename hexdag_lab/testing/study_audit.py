@@ -13,20 +13,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ..core.dag.code.source.text_nodes import is_text
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine import events as ev
-from ..core.machine.state import RunState
-from ..core.machine.studies.opening import terms_of
-from ..core.machine.studies.progress import NEVER
-from ..core.machine.studies.state import CONTROL_WAIT
-from ..core.proposals.proposal import ProposalState
-from ..core.runs.attempt import Task
-from ..core.runs.experiment import BASELINE, CONTROL, Control, ExperimentRecord
-from ..core.runs.run import NodeState
-from ..core.votes.agent import Role
-from ..core.votes.ballot import BY_DEFAULT, Choice
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.machine.studies.progress import NEVER
+from hexdag_lab.core.machine.studies.state import CONTROL_WAIT
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.experiment import BASELINE, CONTROL, Control, ExperimentRecord
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.ballot import BY_DEFAULT, Choice
+
 from .audit import ResultNotes
 from .confined_pool import ConfinedPool
 

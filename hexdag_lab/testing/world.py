@@ -24,22 +24,23 @@ from math import ceil
 from random import Random
 from typing import Any
 
-from ..core.base.errors import Refused
-from ..core.base.serial import dumps, loads
-from ..core.dag.dag import Dag
-from ..core.machine import decide
-from ..core.machine import effects as ef
-from ..core.machine import messages as ms
-from ..core.machine.events import AnyEvent, NodeKept, NodeSucceeded, StepEnded
-from ..core.machine.evolve import replayed
-from ..core.machine.invariants import violations
-from ..core.machine.state import RunState
-from ..core.runs.attempt import Task
-from ..core.runs.question import Ask
-from ..core.runs.reuse import Found, Made
-from ..core.runs.value import Kept
-from ..core.votes.policies.custom import named
-from ..core.votes.policy import Policy
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import decide
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.events import AnyEvent, NodeKept, NodeSucceeded, StepEnded
+from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.invariants import violations
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.reuse import Found, Made
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.policies.custom import named
+from hexdag_lab.core.votes.policy import Policy
+
 from . import crowd, study_actors
 from .actors import Actors
 from .audit import audit, differences

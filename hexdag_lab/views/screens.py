@@ -9,22 +9,23 @@ import secrets
 from functools import partial
 from typing import Any
 
-from ..core.base.errors import HexdagError
-from ..core.base.screens import Screen
-from ..core.dag.cells import CELLS, has_regions
-from ..file_changes.history.history import FileHistory
-from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
-from ..lab.inbox import InboxList
-from ..lab.kernel import in_kernel
-from ..lab.lab import lab_of
-from ..lab.notebook.live_graph import LiveGraph
-from ..lab.queues.cell import CellsBehind
-from ..lab.run import export_code, run_holding, run_of_trial
-from ..lab.trial import TrialHandle
-from ..plain_files.cell_search import Search
-from ..plain_files.reporting.report import Report
-from ..runtime.publish.call_list import CallList
-from ..runtime.publish.results_shown import Comparison
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.screens import Screen
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.lab import Lab, ProposalHandle, Run, SharedDraft, Study
+from hexdag_lab.lab.inbox import InboxList
+from hexdag_lab.lab.kernel import in_kernel
+from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.lab.notebook.live_graph import LiveGraph
+from hexdag_lab.lab.queues.cell import CellsBehind
+from hexdag_lab.lab.run import export_code, run_holding, run_of_trial
+from hexdag_lab.lab.trial import TrialHandle
+from hexdag_lab.plain_files.cell_search import Search
+from hexdag_lab.plain_files.reporting.report import Report
+from hexdag_lab.runtime.publish.call_list import CallList
+from hexdag_lab.runtime.publish.results_shown import Comparison
+
 from .model.drafts import draft_text
 from .render.calls import calls_html
 from .render.comparison import comparison_html

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..lab import Run
-from ..lab.lab import lab_of
-from ..lab.run import reopener
-from ..views.component import Component
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.lab.run import reopener
+from hexdag_lab.views.component import Component
 
 
 class RunComponent(Component):

@@ -7,15 +7,16 @@ from typing import Any, ClassVar
 
 import param
 
-from ..agents import Agent
-from ..lab import Run, Study
-from ..lab.lab import lab_of
-from ..views.component import Component
-from ..views.model.messages import GoMessage
-from ..views.session.board import BoardSession
-from ..views.session.updates import Bench
-from ..views.session.user_session import UserSession, study_named
-from ..views.session.workbench import SendToPage
+from hexdag_lab.agents import Agent
+from hexdag_lab.lab import Run, Study
+from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.views.component import Component
+from hexdag_lab.views.model.messages import GoMessage
+from hexdag_lab.views.session.board import BoardSession
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.user_session import UserSession, study_named
+from hexdag_lab.views.session.workbench import SendToPage
+
 from .base import check_type
 from .deciding import RunPanel, WidgetVoter
 

@@ -7,15 +7,16 @@ from typing import Any, ClassVar
 
 import param
 
-from ..agents import Agent, name_of
-from ..lab import Lab, Run
-from ..views.component import Component
-from ..views.model.messages import GoMessage
-from ..views.render.svg import run_svg
-from ..views.session.updates import Bench
-from ..views.session.user_session import Identity
-from ..views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
-from ..views.web.sign_in import has_logins, logged_in
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.views.component import Component
+from hexdag_lab.views.model.messages import GoMessage
+from hexdag_lab.views.render.svg import run_svg
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.user_session import Identity
+from hexdag_lab.views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
+from hexdag_lab.views.web.sign_in import has_logins, logged_in
+
 from .base import RunComponent, check_type
 
 

@@ -8,14 +8,15 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, ClassVar
 
-from ..agents import Agent
-from ..file_changes.histories import history_lab, open_history
-from ..file_changes.history.history import FileHistory
-from ..lab import Lab
-from ..views.component import Component
-from ..views.session.file_history import CellWavesPart, HistoryPart
-from ..views.session.updates import Bench
-from ..views.session.workbench import SendToPage
+from hexdag_lab.agents import Agent
+from hexdag_lab.file_changes.histories import history_lab, open_history
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.lab import Lab
+from hexdag_lab.views.component import Component
+from hexdag_lab.views.session.file_history import CellWavesPart, HistoryPart
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.workbench import SendToPage
+
 from .deciding import WidgetVoter
 
 FileRef = str | PathLike[str] | FileHistory

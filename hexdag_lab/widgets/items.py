@@ -7,13 +7,14 @@ from typing import Any, ClassVar
 
 import param
 
-from ..agents import Agent
-from ..lab import Run
-from ..views.model.messages import GoMessage
-from ..views.session.item_parts import ItemsPart
-from ..views.session.updates import Bench
-from ..views.session.user_session import UserSession
-from ..views.session.workbench import SendToPage
+from hexdag_lab.agents import Agent
+from hexdag_lab.lab import Run
+from hexdag_lab.views.model.messages import GoMessage
+from hexdag_lab.views.session.item_parts import ItemsPart
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.user_session import UserSession
+from hexdag_lab.views.session.workbench import SendToPage
+
 from .base import RunComponent
 from .deciding import WidgetVoter
 from .showing import _name_or_reference

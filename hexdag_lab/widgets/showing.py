@@ -6,13 +6,14 @@ from typing import Any, ClassVar
 
 import param
 
-from ..core.dag.node import Node, NodeSpec, name_of
-from ..lab import Run
-from ..views.model.messages import GoMessage
-from ..views.render.svg import run_svg
-from ..views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
-from ..views.session.updates import Bench
-from ..views.session.workbench import SendToPage
+from hexdag_lab.core.dag.node import Node, NodeSpec, name_of
+from hexdag_lab.lab import Run
+from hexdag_lab.views.model.messages import GoMessage
+from hexdag_lab.views.render.svg import run_svg
+from hexdag_lab.views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.workbench import SendToPage
+
 from .base import RunComponent
 
 

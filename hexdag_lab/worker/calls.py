@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from reprlib import Repr
 from typing import Any
 
-from ..core.base.errors import SchemaError
-from ..core.base.wording import and_more
-from ..core.dag.code.signature.models import is_model
-from ..core.runs.attempt import Task
-from ..pickling.ship import Loaded, parameters_of
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.dag.code.signature.models import is_model
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.pickling.ship import Loaded, parameters_of
 
 MAX_FAULTS = 5  #: fields that an error names
 _SHORT = Repr()

@@ -16,24 +16,25 @@ from hashlib import sha256
 from math import isnan
 from typing import Any, NoReturn
 
-from ..core.base.codec import record
-from ..core.base.errors import DagError, HexdagError, NoRetry, SchemaError
-from ..core.base.field_types import brief, builtin, checked_as, encodable
-from ..core.base.limits import long_reason
-from ..core.dag.changeset import Changeset, NodeChange
-from ..core.dag.code.source.capture import source_of_node
-from ..core.dag.code.source.definitions import Definition
-from ..core.dag.code.source.stored_texts import reading_from
-from ..core.dag.code.source.text_nodes import is_text
-from ..core.dag.dag import Dag
-from ..core.machine.messages import Called, Propose
-from ..core.runs.agent_calls import Call
-from ..core.runs.attempt import Task, content_of
-from ..core.runs.planners import PlannerPast
-from ..core.runs.question import Ask, Question, find_repeated
-from ..core.runs.run import Bookmark
-from ..model_calls.recorder import current_recorder
-from ..pickling.ship import pack
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import DagError, HexdagError, NoRetry, SchemaError
+from hexdag_lab.core.base.field_types import brief, builtin, checked_as, encodable
+from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.source.capture import source_of_node
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.source.stored_texts import reading_from
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.messages import Called, Propose
+from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.attempt import Task, content_of
+from hexdag_lab.core.runs.planners import PlannerPast
+from hexdag_lab.core.runs.question import Ask, Question, find_repeated
+from hexdag_lab.core.runs.run import Bookmark
+from hexdag_lab.model_calls.recorder import current_recorder
+from hexdag_lab.pickling.ship import pack
+
 from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .planning import decision_in_study, portable_digest, with_current_code

@@ -9,8 +9,9 @@ from itertools import islice
 from types import ModuleType
 from typing import Any
 
-from ..core.base.secrets import secrets_among
-from ..core.dag.code.own_code import is_library_file
+from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.dag.code.own_code import is_library_file
+
 from . import model_settings
 
 MAX_DEPTH = 3  #: levels of dicts and modules below a variable, as in `config["db"]["password"]`

@@ -15,15 +15,16 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
-from ..core.dag.wiring import MANY
-from ..core.machine import messages as ms
-from ..core.runs.attempt import Input, Task
-from ..core.runs.run import Bookmark
-from ..core.runs.value import Kept
-from ..pickling.pickler import Classes, made_of
-from ..pickling.ship import Loaded, load, parameters_of, traits_of
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
+from hexdag_lab.core.dag.wiring import MANY
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.attempt import Input, Task
+from hexdag_lab.core.runs.run import Bookmark
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.pickling.pickler import Classes, made_of
+from hexdag_lab.pickling.ship import Loaded, load, parameters_of, traits_of
+
 from .agent_node import Given
 from .calls import (
     call_callback,

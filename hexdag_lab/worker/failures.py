@@ -18,15 +18,16 @@ from pickle import PicklingError
 from types import TracebackType
 from typing import Any
 
-from ..core.base.errors import HexdagError, NoRetry, SchemaError
-from ..core.base.field_types import encodable
-from ..core.base.secrets import masked_known, masked_text
-from ..core.base.wording import counted
-from ..core.dag.code.own_code import is_library_file
-from ..core.dag.code.secrets import masked, masked_code
-from ..core.dag.options import name_of_error
-from ..core.machine import messages as ms
-from ..core.runs.run import Failure
+from hexdag_lab.core.base.errors import HexdagError, NoRetry, SchemaError
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import masked_known, masked_text
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.secrets import masked, masked_code
+from hexdag_lab.core.dag.options import name_of_error
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.run import Failure
+
 from .error_secrets import secrets_near
 from .results.preview import is_plain
 

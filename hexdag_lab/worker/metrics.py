@@ -8,14 +8,14 @@ from math import isfinite
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import DirectedNumber, Direction, brief
-from ..core.runs.result_metrics import LONGEST_NAME as LONGEST_NAME
-from ..core.runs.result_metrics import NAMES as NAMES
-from ..core.runs.result_metrics import VALUE as VALUE
-from ..core.runs.result_metrics import as_number as as_number
-from ..core.runs.result_metrics import metrics_of as metrics_of
-from ..core.runs.result_metrics import numbers_in as numbers_in
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import DirectedNumber, Direction, brief
+from hexdag_lab.core.runs.result_metrics import LONGEST_NAME as LONGEST_NAME
+from hexdag_lab.core.runs.result_metrics import NAMES as NAMES
+from hexdag_lab.core.runs.result_metrics import VALUE as VALUE
+from hexdag_lab.core.runs.result_metrics import as_number as as_number
+from hexdag_lab.core.runs.result_metrics import metrics_of as metrics_of
+from hexdag_lab.core.runs.result_metrics import numbers_in as numbers_in
 
 CURVES = 2_000  #: metrics of one attempt that have a curve
 POINTS, FEWEST_POINTS, ALL_POINTS = 200, 5, 15_000  #: of one curve at most and at least, and of all curves together

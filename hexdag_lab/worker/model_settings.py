@@ -17,11 +17,11 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from ..core.base.secrets import MIN_KNOWN_LENGTH, secrets_among
-from ..core.runs.surroundings import NOT_COPIED
-from ..import_hooks import on_import
-from ..pickling.loop_connections import separate_by_loop
-from ..pickling.settings.values import attributes_of, secrets_in
+from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH, secrets_among
+from hexdag_lab.core.runs.surroundings import NOT_COPIED
+from hexdag_lab.import_hooks import on_import
+from hexdag_lab.pickling.loop_connections import separate_by_loop
+from hexdag_lab.pickling.settings.values import attributes_of, secrets_in
 
 #: The settings that cannot hold a key, so that code in a sandbox may have them.
 SWITCHES = ("set_default_openai_api", "set_tracing_disabled", "set_trace_processors", "drop_params", "modify_params")

@@ -8,14 +8,15 @@ from contextlib import contextmanager
 from hashlib import sha256
 from itertools import count
 
-from ..core.base.safe_text import safe
-from ..core.machine.messages import CallsReported
-from ..core.runs.attempt import Task
-from ..core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
-from ..core.runs.surroundings import RunNotice
-from ..core.runs.value import Kept
-from ..model_calls import tap
-from ..model_calls.recorder import recording
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.recorder import recording
+
 from .context import CodeBlob, Note, Say, Suspend
 from .process.jobs import follow_jobs
 from .process.seeded_states import set_aside_states

@@ -9,18 +9,18 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from ..core.base.canon import hash_of
-from ..core.base.codec import encode_data
-from ..core.base.errors import HexdagError
-from ..core.base.typed import Typed
-from ..core.dag.changeset import Changeset, NodeChange
-from ..core.dag.code.identity.definition_source import without_sources
-from ..core.dag.code.identity.function_code import code_of
-from ..core.dag.code.identity.reading import Reading
-from ..core.dag.formats.spec_data import spec_to_data
-from ..core.dag.node import MODELS, NodeSpec, current, live_parts
-from ..core.runs.attempt import content_of
-from ..core.runs.planners import PlannerPast
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.codec import encode_data
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.typed import Typed
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.identity.definition_source import without_sources
+from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.formats.spec_data import spec_to_data
+from hexdag_lab.core.dag.node import MODELS, NodeSpec, current, live_parts
+from hexdag_lab.core.runs.attempt import content_of
+from hexdag_lab.core.runs.planners import PlannerPast
 
 
 def decision_in_study(past: PlannerPast, node: str, change: Changeset) -> str:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..core.base.errors import SchemaError
-from ..core.base.wording import cut_with_count
-from ..core.dag.code.signature.models import is_model
-from ..core.dag.node import NodeSpec
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import cut_with_count
+from hexdag_lab.core.dag.code.signature.models import is_model
+from hexdag_lab.core.dag.node import NodeSpec
+
 from .context import context
 from .question_values import LONGEST, LONGEST_VALUE, NOT_GIVEN, Asking, names_of
 

@@ -14,10 +14,11 @@ from fractions import Fraction
 from math import inf
 from typing import Any, NamedTuple
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import LARGEST, brief, builtin, encodable
-from ..core.base.wording import cut_with_count
-from ..core.runs.question import Ask, misfit
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import LARGEST, brief, builtin, encodable
+from hexdag_lab.core.base.wording import cut_with_count
+from hexdag_lab.core.runs.question import Ask, misfit
+
 from .calls import as_type
 
 NOT_GIVEN: Any = ...  #: no default, since None can be one

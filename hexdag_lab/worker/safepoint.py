@@ -15,13 +15,13 @@ from collections.abc import AsyncGenerator, Callable, Generator
 from contextlib import aclosing, closing
 from typing import Any, Protocol
 
-from ..core.base.errors import HexdagError
-from ..core.machine.messages import Checkpointed
-from ..core.runs.attempt import AttemptId, Task
-from ..core.runs.model_calls import Grants
-from ..core.runs.run import Bookmark
-from ..core.runs.steps import Wake
-from ..core.runs.value import Kept
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.messages import Checkpointed
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.model_calls import Grants
+from hexdag_lab.core.runs.run import Bookmark
+from hexdag_lab.core.runs.steps import Wake
+from hexdag_lab.core.runs.value import Kept
 
 RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is reported again
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from ..core.dag.dag import Dag
-from ..core.machine.messages import CallsReported
-from ..core.runs.attempt import Task
-from ..core.runs.model_calls import Grants
-from ..model_calls.recorder import Recorder
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.model_calls import Grants
+from hexdag_lab.model_calls.recorder import Recorder
+
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread

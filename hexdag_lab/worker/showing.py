@@ -16,9 +16,10 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Literal
 
-from ..core.machine.messages import PreviewMade
-from ..core.runs.result_metrics import directions_of, numbers_by_name
-from ..core.runs.value import Kept
+from hexdag_lab.core.machine.messages import PreviewMade
+from hexdag_lab.core.runs.result_metrics import directions_of, numbers_by_name
+from hexdag_lab.core.runs.value import Kept
+
 from .cell.capture import Cell, Keep, NoCell
 from .context import Say
 from .metrics import Metrics, numbers_to_json

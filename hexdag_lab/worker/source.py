@@ -20,13 +20,14 @@ from inspect import Parameter, Signature
 from types import ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from ..core.base.errors import SchemaError
-from ..core.base.safe_text import python_lines
-from ..core.dag.code.proposed_text.parsing import ENTRY, TextParam
-from ..core.dag.code.source.definitions import Definition
-from ..core.dag.node import TEXT_PARAMS
-from ..pickling.pickler import Classes, mark_as_copy
-from ..pickling.ship import Loaded, load
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, TextParam
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.node import TEXT_PARAMS
+from hexdag_lab.pickling.pickler import Classes, mark_as_copy
+from hexdag_lab.pickling.ship import Loaded, load
+
 from .unnamed_code import compile_without_files
 
 

@@ -6,9 +6,9 @@ import threading
 from collections import OrderedDict
 from collections.abc import Callable
 
-from ..core.base.codec import record
-from ..core.dag.changeset import Changeset
-from ..core.dag.dag import Dag
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
 
 REMEMBERED = 32  #: graphs in the cache; others are built again when needed
 OVER = b""  #: published instead of a version when its run has ended

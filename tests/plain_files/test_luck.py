@@ -8,8 +8,7 @@ import pytest
 from hexdag_lab.core.evidence.verdict_rule import ONLY_SEEDS
 from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from hexdag_lab.worker.scores.score import ordered_score, score
-
-from ..depth import either
+from tests.depth import either
 
 ROWS = 400
 

@@ -8,23 +8,24 @@ from dataclasses import dataclass
 from difflib import ndiff
 from typing import Any
 
-from ...agents import Agent
-from ...core.base.wording import shortened
-from ...core.dag.cells import CELLS
-from ...core.dag.regions import RegionTexts, regions_in
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.team import MAX_TEXT_LENGTH
-from ...core.runs.change_summary import FeatureChange
-from ...core.runs.experiment import STOPPED
-from ...core.runs.run import NodeState
-from ...core.studies.file_plan import FilePlan
-from ...lab.study.built_in import BuiltInExperiments, time_budget
-from ...lab.study.experiment import Experiment
-from ...lab.study.step_writer import KeptStep
-from ...lab.study.study import Study
-from ...lab.study.turns import built_in_teammates
-from ..tuner.families import BY_CLASS
-from ..tuner.reading import called_name, nodes_in
+from hexdag_lab.agents import Agent
+from hexdag_lab.built_in_agents.tuner.families import BY_CLASS
+from hexdag_lab.built_in_agents.tuner.reading import called_name, nodes_in
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import RegionTexts, regions_in
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.team import MAX_TEXT_LENGTH
+from hexdag_lab.core.runs.change_summary import FeatureChange
+from hexdag_lab.core.runs.experiment import STOPPED
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.step_writer import KeptStep
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.lab.study.turns import built_in_teammates
+
 from .reading import Regions
 from .recipe import FeatureRecipe
 from .writing import write_recipe

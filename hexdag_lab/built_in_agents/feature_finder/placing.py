@@ -5,9 +5,10 @@ from __future__ import annotations
 import ast
 from collections.abc import Sequence
 
-from ...core.dag.code.syntax import lines_of
-from ..tuner.reading import nodes_in
-from ..tuner.writing import TextEdit
+from hexdag_lab.built_in_agents.tuner.reading import nodes_in
+from hexdag_lab.built_in_agents.tuner.writing import TextEdit
+from hexdag_lab.core.dag.code.syntax import lines_of
+
 from .reading import margin_of
 
 

@@ -8,10 +8,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ...core.dag.code.slicing import leading_to, read_by
-from ...core.dag.code.syntax import lines_of, name_nodes
-from ...core.dag.regions import RegionKey
-from ..tuner.reading import called_name, nodes_in, statements_in
+from hexdag_lab.built_in_agents.tuner.reading import called_name, nodes_in, statements_in
+from hexdag_lab.core.dag.code.slicing import leading_to, read_by
+from hexdag_lab.core.dag.code.syntax import lines_of, name_nodes
+from hexdag_lab.core.dag.regions import RegionKey
 
 Regions = Mapping[RegionKey, str]
 _PREDICTIONS = ("predict", "predict_proba", "decision_function")

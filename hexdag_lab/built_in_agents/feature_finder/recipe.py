@@ -6,9 +6,9 @@ import json
 from collections.abc import Mapping
 from typing import Any, Literal, NamedTuple
 
-from ...core.base.wording import listed
-from ...core.dag.regions import RegionKey
-from ...core.runs.change_summary import AddedFeature, FeatureChange
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.regions import RegionKey
+from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange
 
 FRAME = "\0"  #: stands for the frame's variable in an expression. No literal has it unescaped
 

@@ -15,8 +15,9 @@ import pandas as pd
 from sklearn.tree import DecisionTreeRegressor
 from threadpoolctl import threadpool_limits
 
-from ...core.base.wording import listed, shortened
-from ..tuner.reading import called_name
+from hexdag_lab.built_in_agents.tuner.reading import called_name
+from hexdag_lab.core.base.wording import listed, shortened
+
 from .candidates import ID_NAME, is_id, make_candidates, other_clocks
 from .categories import MAX_CATEGORIES, has_texts, is_free_text
 from .choosing import FeatureChoice, as_step

@@ -12,10 +12,11 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...core.dag.code.slicing import read_by
-from ...core.dag.code.syntax import name_nodes
-from ...core.dag.regions import RegionKey
-from ..tuner.writing import edited
+from hexdag_lab.built_in_agents.tuner.writing import edited
+from hexdag_lab.core.dag.code.slicing import read_by
+from hexdag_lab.core.dag.code.syntax import name_nodes
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .dialect import Dialect
 from .pipeline import FitInput, OwnerPipeline
 from .placing import insert_above

@@ -12,8 +12,9 @@ import numpy as np
 import pandas as pd
 from sklearn.preprocessing import TargetEncoder
 
-from ...core.dag.code.syntax import name_nodes
-from ..tuner.reading import estimator_calls, imported_names, nodes_in
+from hexdag_lab.built_in_agents.tuner.reading import estimator_calls, imported_names, nodes_in
+from hexdag_lab.core.dag.code.syntax import name_nodes
+
 from .pipeline import FitInput, OwnerPipeline
 from .recipe import Feature, FeatureRecipe, FeatureSite, ModelPlace, StepRoute
 from .sites import SeenSite, StackSite

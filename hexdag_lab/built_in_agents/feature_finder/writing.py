@@ -6,10 +6,11 @@ import ast
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 
-from ...core.dag.code.syntax import lines_of, name_nodes, root_of
-from ...core.dag.regions import RegionKey
-from ..tuner.reading import nodes_in, statements_in
-from ..tuner.writing import WIDTH, TextEdit, edited, span
+from hexdag_lab.built_in_agents.tuner.reading import nodes_in, statements_in
+from hexdag_lab.built_in_agents.tuner.writing import WIDTH, TextEdit, edited, span
+from hexdag_lab.core.dag.code.syntax import lines_of, name_nodes, root_of
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .placing import insert_above
 from .reading import ColumnList, Regions, column_lists, dropped_by, keyed_statements, quotation_mark, text_in
 from .recipe import FRAME, Feature, FeatureRecipe, FeatureSite, StepRoute, quote

@@ -7,15 +7,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ...agents import Agent
-from ...agents.model_config import Endpoint
-from ...core.base.errors import SchemaError
-from ...core.dag.dag import Dag
-from ...core.runs.model_calls import ModelRoute
-from ...core.studies.terms import StudyTerms
-from ...lab.study.built_in import BuiltInExperiments
-from ...lab.study.study import Study
-from ...runtime.artifacts.shipping import Shipping
+from hexdag_lab.agents import Agent
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.lab.study.built_in import BuiltInExperiments
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .asking import PROVIDERS, route_to
 from .search import NO_MODEL, PromptSearch
 

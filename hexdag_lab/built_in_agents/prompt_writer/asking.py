@@ -10,22 +10,22 @@ from dataclasses import replace
 from fractions import Fraction
 from urllib.parse import urlsplit
 
-from ...agents.model_config import Endpoint
-from ...core.base.codec import encode
-from ...core.base.errors import HexdagError
-from ...core.dag.code.source.text_nodes import full_source
-from ...core.machine.model_calls.amounts import amount_of
-from ...core.machine.model_calls.grants import limit_of
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.money import share_of_search
-from ...core.runs.model_calls import FREE, CallIntent, ModelRoute
-from ...lab.study.study import Study
-from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.formats.format import TokenUsage
-from ...model_calls.prices import price_of
-from ...model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION, writes_text
-from ...model_calls.receipts import digest_at, is_key_of
-from ...model_calls.request import is_stand_in
+from hexdag_lab.agents.model_config import Endpoint
+from hexdag_lab.core.base.codec import encode
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.code.source.text_nodes import full_source
+from hexdag_lab.core.machine.model_calls.amounts import amount_of
+from hexdag_lab.core.machine.model_calls.grants import limit_of
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.money import share_of_search
+from hexdag_lab.core.runs.model_calls import FREE, CallIntent, ModelRoute
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
+from hexdag_lab.model_calls.formats.format import TokenUsage
+from hexdag_lab.model_calls.prices import price_of
+from hexdag_lab.model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION, writes_text
+from hexdag_lab.model_calls.receipts import digest_at, is_key_of
+from hexdag_lab.model_calls.request import is_stand_in
 
 #: By provider: the variable with another address, the usual one, the path, the key's header and its variable.
 PROVIDERS = {

@@ -6,7 +6,7 @@ import ast
 import re
 from collections.abc import Mapping
 
-from ...core.dag.code.syntax import global_names, lines_of, name_nodes, parsed
+from hexdag_lab.core.dag.code.syntax import global_names, lines_of, name_nodes, parsed
 
 
 def with_new_helper(function: str, helpers: Mapping[str, str], name: str, text: str) -> str:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.studies.prompt_template import MARK
+from hexdag_lab.core.studies.prompt_template import MARK
 
 MAX_LABELS = 100  #: more are free texts, and no classes
 _CUE = re.compile(r"([^\W\d_]{3,20}):\s*")

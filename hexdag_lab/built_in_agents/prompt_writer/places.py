@@ -8,19 +8,20 @@ from functools import partial
 from textwrap import dedent, indent
 from typing import Any, NamedTuple
 
-from ...core.dag.cells import CELLS
-from ...core.dag.code.source.definitions import Definition
-from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
-from ...core.dag.node import NodeSpec
-from ...core.dag.regions import regions_in
-from ...core.machine.studies.scope import chain
-from ...core.studies.plan_parts import PromptFacts
-from ...core.studies.prompt_literals import StringLiteral, literals_in, with_template
-from ...core.studies.prompt_search import SAMPLED_PROMPTS, find_prompt_texts, is_in_most, is_sentence
-from ...core.studies.prompt_template import PromptTemplate, style_of
-from ...lab.source_change import source_of
-from ...lab.study.experiment import Experiment
-from ...lab.study.study import Study
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.regions import regions_in
+from hexdag_lab.core.machine.studies.scope import chain
+from hexdag_lab.core.studies.plan_parts import PromptFacts
+from hexdag_lab.core.studies.prompt_literals import StringLiteral, literals_in, with_template
+from hexdag_lab.core.studies.prompt_search import SAMPLED_PROMPTS, find_prompt_texts, is_in_most, is_sentence
+from hexdag_lab.core.studies.prompt_template import PromptTemplate, style_of
+from hexdag_lab.lab.source_change import source_of
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+
 from .helpers import with_new_helper
 
 PromptSubmission = dict[str, Any]

@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ...core.base.errors import HexdagError, Refused
-from ...core.runs.change_summary import DescribedChange
-from ...core.runs.model_calls import ModelRoute
-from ...core.runs.run import NodeState
-from ...core.studies.prompt_rules import copies_row
-from ...core.studies.prompt_template import PromptTemplate, flattened
-from ...lab.study.experiment import Experiment
-from ...lab.study.study import Study
-from ...lab.study.wrong_rows import WrongRows
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.runs.change_summary import DescribedChange
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.prompt_rules import copies_row
+from hexdag_lab.core.studies.prompt_template import PromptTemplate, flattened
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.lab.study.wrong_rows import WrongRows
+
 from .asking import ask
 from .layouts import are_classes, layout_ideas
 from .places import PlacedPrompt, PromptSubmission, find_prompt

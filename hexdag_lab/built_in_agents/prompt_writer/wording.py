@@ -7,10 +7,11 @@ from collections import Counter
 from collections.abc import Sequence
 from itertools import zip_longest
 
-from ...core.base.wording import listed, shortened
-from ...core.studies.prompt_rules import copies_row
-from ...core.studies.prompt_template import MARK, PromptTemplate, flattened
-from ...lab.study.wrong_rows import WrongRow
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.studies.prompt_rules import copies_row
+from hexdag_lab.core.studies.prompt_template import MARK, PromptTemplate, flattened
+from hexdag_lab.lab.study.wrong_rows import WrongRow
+
 from .layouts import PromptParts, names_all
 
 MAX_SHOWN_ROWS = 12

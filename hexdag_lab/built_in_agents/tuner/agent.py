@@ -12,30 +12,31 @@ from pathlib import Path
 from textwrap import dedent
 from typing import Any
 
-from ...agents import Agent
-from ...core.base.errors import HexdagError
-from ...core.base.wording import listed
-from ...core.dag.cells import CELLS, cells_in, files_in, is_notebook
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.text_nodes import own_params, undecorated
-from ...core.dag.code.syntax import Function, written_defaults
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec, part_of
-from ...core.dag.regions import RegionTexts
-from ...core.dag.tidying import Tidying
-from ...core.runs.change_summary import ModelChange
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import ModelInput
-from ...core.studies.terms import StudyTerms
-from ...file_changes.tidying.tidy import loses_member, tidy
-from ...lab.pull.changed_cells import read_cells
-from ...lab.source_change import source_of
-from ...lab.study.built_in import BuiltInExperiments, time_budget
-from ...lab.study.changes import offered_names
-from ...lab.study.experiment import Experiment
-from ...lab.study.step_writer import KeptStep
-from ...lab.study.study import Study
-from ...runtime.artifacts.shipping import Shipping
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS, cells_in, files_in, is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.text_nodes import own_params, undecorated
+from hexdag_lab.core.dag.code.syntax import Function, written_defaults
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec, part_of
+from hexdag_lab.core.dag.regions import RegionTexts
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.runs.change_summary import ModelChange
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import ModelInput
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.file_changes.tidying.tidy import loses_member, tidy
+from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.lab.source_change import source_of
+from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
+from hexdag_lab.lab.study.changes import offered_names
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.step_writer import KeptStep
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .families import BY_CLASS
 from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_for_rounds
 from .locating import LocatedModel

@@ -7,7 +7,8 @@ import json
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from ...core.runs.model_arguments import ON_COLUMNS, USUAL_LOSS, Requirement, requirements_in
+from hexdag_lab.core.runs.model_arguments import ON_COLUMNS, USUAL_LOSS, Requirement, requirements_in
+
 from . import families, writing
 from .families import Family
 from .reading import EstimatorCall, literal

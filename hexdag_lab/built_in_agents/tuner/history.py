@@ -7,13 +7,14 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from math import inf
 
-from ...core.dag.dag import Dag
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.runs.change_summary import ModelChange
-from ...core.runs.experiment import ExperimentRecord
-from ...core.runs.run import NodeState
-from ...lab.study.experiment import Experiment
-from ...lab.study.study import Study
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.runs.change_summary import ModelChange
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.lab.study.experiment import Experiment
+from hexdag_lab.lab.study.study import Study
+
 from .lineup import RoundsQuestion, SearchFacts
 from .reading import TextKey
 from .space import Attempted, SearchSpace

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from importlib.util import find_spec
 from typing import NamedTuple
 
-from ...core.studies.plan_parts import ModelInput
+from hexdag_lab.core.studies.plan_parts import ModelInput
+
 from . import families
 from .choices import OwnerChoices
 from .families import Family, Knob, KnobValue, ModelTask, StartingPoint

@@ -7,7 +7,8 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple, Protocol, TypeVar
 
-from ...core.dag.code.slicing import leading_to
+from hexdag_lab.core.dag.code.slicing import leading_to
+
 from .families import BY_CLASS
 from .reading import EstimatorCall, TextKey, called_name, estimator_calls, statements_in
 

@@ -8,8 +8,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
-from ...core.dag.cells import statements_of
-from ...core.dag.code.syntax import ImportStatement, attribute_chain, lines_of, root_of
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.syntax import ImportStatement, attribute_chain, lines_of, root_of
+
 from .families import BY_CLASS, Family, ModelTask
 
 TextKey = int | str

@@ -8,9 +8,10 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import name_nodes
-from ...core.runs.change_summary import ModelChange, ModelName
-from ...core.studies.plan_parts import ModelInput, ProjectFacts
+from hexdag_lab.core.dag.code.syntax import name_nodes
+from hexdag_lab.core.runs.change_summary import ModelChange, ModelName
+from hexdag_lab.core.studies.plan_parts import ModelInput, ProjectFacts
+
 from . import families, vectorizers, writing
 from .choices import OwnerChoices, choices_of
 from .families import Family, Knob, KnobValue

@@ -7,8 +7,9 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import Function, name_nodes, root_of
-from ...core.studies.plan_parts import ProjectFacts
+from hexdag_lab.core.dag.code.syntax import Function, name_nodes, root_of
+from hexdag_lab.core.studies.plan_parts import ProjectFacts
+
 from .families import ATTRIBUTES, BY_CLASS
 from .reading import EstimatorCall, called_name
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from ...runtime.journal.agent_keys import public_half
-from ...runtime.journal.hmac_key import make_secret, secret_of
-from ..parser import Commands, must_exist, screen
+from hexdag_lab.cli.parser import Commands, must_exist, screen
+from hexdag_lab.runtime.journal.agent_keys import public_half
+from hexdag_lab.runtime.journal.hmac_key import make_secret, secret_of
 
 
 def add(commands: Commands) -> None:
@@ -32,8 +32,8 @@ def _key(options: argparse.Namespace) -> None:
 
 
 def _audit(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import audit, save_head
-    from ...views.render.audit import as_json, as_text
+    from hexdag_lab.lab.tools.storage_admin import audit, save_head
+    from hexdag_lab.views.render.audit import as_json, as_text
 
     must_exist(options.store)
     report = audit(options.store, options.run, options.head, options.blobs)

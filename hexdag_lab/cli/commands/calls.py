@@ -9,13 +9,14 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from ...core.base.safe_text import quoted, safe_line
-from ...core.base.wording import counted, dollars
-from ...core.studies.terms import is_study, parent_of
-from ...lab import Lab
-from ...runtime.publish.call_list import FIGURES, CallList, ModelCall
-from ..csv_export import add_excel_flag, check_excel_flag, export_csv
-from ..parser import Commands, screen, watched
+from hexdag_lab.cli.csv_export import add_excel_flag, check_excel_flag, export_csv
+from hexdag_lab.cli.parser import Commands, screen, watched
+from hexdag_lab.core.base.safe_text import quoted, safe_line
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.lab import Lab
+from hexdag_lab.runtime.publish.call_list import FIGURES, CallList, ModelCall
+
 from .studies import chosen_study
 
 TEXTS = ("error", "messages", "answer", "tool_calls", "why_no_text")
@@ -84,9 +85,9 @@ def _checked_number(calls: CallList, options: argparse.Namespace) -> int:
 
 
 def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
-    from ...views.model.calls import remarks_on
-    from ...views.render import terminal
-    from ...views.render.calls import HEADS, cells_of
+    from hexdag_lab.views.model.calls import remarks_on
+    from hexdag_lab.views.render import terminal
+    from hexdag_lab.views.render.calls import HEADS, cells_of
 
     if not numbers:
         print(f"none of the {counted(len(calls), 'call')} matches" if calls else f"{run} has made no calls of models")
@@ -116,7 +117,7 @@ def _name_studies(lab: Lab, run: str) -> None:
 
 
 def _print_call(call: ModelCall) -> None:
-    from ...views.model.calls import arguments_of
+    from hexdag_lab.views.model.calls import arguments_of
 
     print(repr(call).removeprefix("<ModelCall ").removesuffix(">"))
     if call.why_no_text:

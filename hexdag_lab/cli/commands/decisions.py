@@ -9,21 +9,21 @@ import warnings
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import AlreadyDecided, HexdagError, Refused
-from ...core.machine.proposals.renewal import renewal_id
-from ...core.machine.queues.case_offer import DEFAULT_CASES
-from ...core.machine.steps.doubts import with_same_cause
-from ...core.proposals.proposal import run_of
-from ...core.votes.ballot import choice_of
-from ...lab import Lab
-from ...lab.lab import connection_of
-from ...lab.proposal import BallotOptions, Voted
-from ...lab.tools.saved_votes import count_saved_votes
-from ...text_files import read_text
-from ...views.model.card_model import revision_notes
-from ...views.model.questions import typed_result
-from ..call_editing import assignments, edit_argument
-from ..parser import Commands, given, screen, watched
+from hexdag_lab.cli.call_editing import assignments, edit_argument
+from hexdag_lab.cli.parser import Commands, given, screen, watched
+from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, Refused
+from hexdag_lab.core.machine.proposals.renewal import renewal_id
+from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
+from hexdag_lab.core.machine.steps.doubts import with_same_cause
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.votes.ballot import choice_of
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.proposal import BallotOptions, Voted
+from hexdag_lab.lab.tools.saved_votes import count_saved_votes
+from hexdag_lab.text_files import read_text
+from hexdag_lab.views.model.card_model import revision_notes
+from hexdag_lab.views.model.questions import typed_result
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
 _SIMULATE_ONE = "hexdag-lab simulate-votes --voter"
@@ -162,7 +162,7 @@ def _try(options: argparse.Namespace) -> None:
 
 
 def _test(options: argparse.Namespace) -> None:
-    from ...views.session.compared_case import compared_lines
+    from hexdag_lab.views.session.compared_case import compared_lines
 
     with watched(options.store) as lab:
         proposal = lab.proposal(options.proposal)
@@ -222,7 +222,7 @@ def _trust(options: argparse.Namespace) -> None:
 def _simulate(options: argparse.Namespace) -> None:
     from rich.table import Table
 
-    from ...testing.simulate import cast_of, policies, simulate_votes
+    from hexdag_lab.testing.simulate import cast_of, policies, simulate_votes
 
     if not (options.file or options.voter):
         raise ValueError(f"there are no voters; describe them, as in: {SIMULATE}")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
-from ...agents.model_config import EXAMPLE, Endpoint
-from ..parser import POOL, Commands
+from hexdag_lab.agents.model_config import EXAMPLE, Endpoint
+from hexdag_lab.cli.parser import POOL, Commands
 
 SEEDS = 2**32  #: scikit-learn takes no larger one
 
@@ -73,7 +73,7 @@ def _names_model(options: argparse.Namespace) -> bool:
 
 
 def _desk_demo(options: argparse.Namespace) -> None:
-    from ..demo_desk import run_demo
+    from hexdag_lab.cli.demo_desk import run_demo
 
     if _names_model(options):
         raise ValueError("the model of the desk demo is scripted; for a live one, run `hexdag-lab demo research`")
@@ -81,13 +81,13 @@ def _desk_demo(options: argparse.Namespace) -> None:
 
 
 def _research_demo(options: argparse.Namespace) -> None:
-    from ..demo_research import run_demo
+    from hexdag_lab.cli.demo_research import run_demo
 
     run_demo(options, _model(options))
 
 
 def _notebook_demo(options: argparse.Namespace) -> None:
-    from ..demo_story import run_demo
+    from hexdag_lab.cli.demo_story import run_demo
 
     options.seed = options.seed or 0
     if not 0 <= options.seed < SEEDS:

@@ -16,16 +16,16 @@ from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.wording import counted, size
-from ...ports import Store
-from ...runtime.journal import missing_blobs, store_schema
-from ...runtime.journal.run_list import listed_runs
-from ...runtime.pools.dask import packages
-from ...runtime.stores import store_of, where
-from ...runtime.stores.sqlite_file import NETWORK_FIX, network_problem
-from ...worker.sandbox.confine import obstacle
-from ..parser import Commands, screen
+from hexdag_lab.cli.parser import Commands, screen
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import counted, size
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import missing_blobs, store_schema
+from hexdag_lab.runtime.journal.run_list import listed_runs
+from hexdag_lab.runtime.pools.dask import packages
+from hexdag_lab.runtime.stores import store_of, where
+from hexdag_lab.runtime.stores.sqlite_file import NETWORK_FIX, network_problem
+from hexdag_lab.worker.sandbox.confine import obstacle
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -226,7 +226,7 @@ async def _opened(store: Store, name: str) -> CheckResult:
 
 async def _blobs(url: str) -> list[CheckResult]:
     """One result for each run that lacks blobs, or a single one if there is no such run."""
-    from ...lab.tools.storage_admin import storage_of
+    from hexdag_lab.lab.tools.storage_admin import storage_of
 
     problems = []
     try:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from ..parser import Commands, version
+from hexdag_lab.cli.parser import Commands, version
 
 
 def add(commands: Commands) -> None:
@@ -25,6 +25,6 @@ def add(commands: Commands) -> None:
 
 
 def _history(options: argparse.Namespace) -> None:
-    from ..file_history import run_command
+    from hexdag_lab.cli.file_history import run_command
 
     run_command(options)

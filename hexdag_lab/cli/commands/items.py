@@ -8,21 +8,22 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...core.base.safe_text import quoted, safe_line
-from ...core.base.secrets import HIDDEN
-from ...core.base.wording import counted, first_few
-from ...runtime.publish.case_passes import was_stage
-from ...runtime.publish.item_cells import sorted_by
-from ...runtime.publish.item_list import FIRST
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.shown_items import ShownItems
-from ..csv_export import add_excel_flag, check_excel_flag, export_csv
-from ..parser import Commands, screen, version, watched
+from hexdag_lab.cli.csv_export import add_excel_flag, check_excel_flag, export_csv
+from hexdag_lab.cli.parser import Commands, screen, version, watched
+from hexdag_lab.core.base.safe_text import quoted, safe_line
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.runtime.publish.case_passes import was_stage
+from hexdag_lab.runtime.publish.item_cells import sorted_by
+from hexdag_lab.runtime.publish.item_list import FIRST
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.shown_items import ShownItems
+
 from .calls import wrapped
 
 if TYPE_CHECKING:
-    from ...views.model.item_data import ItemQuery, OpenedItem
-    from ...views.model.item_table import ItemTable
+    from hexdag_lab.views.model.item_data import ItemQuery, OpenedItem
+    from hexdag_lab.views.model.item_table import ItemTable
 
 MAX_LINES = 17  #: of items and their errors, so that the list fits into 25 lines
 MAX_NAMED = 12  #: columns or keys in an error
@@ -47,7 +48,7 @@ def add(commands: Commands) -> None:
 
 
 def _items(options: argparse.Namespace) -> None:
-    from ...views.model.item_table import ItemTable
+    from hexdag_lab.views.model.item_table import ItemTable
 
     check_excel_flag(options)
     with watched(options.store) as lab:
@@ -81,8 +82,8 @@ def _items(options: argparse.Namespace) -> None:
 
 def _stage_items(view: RunView, options: argparse.Namespace) -> None:
     """The items of a queue's stage are its cases."""
-    from ...views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
-    from ...views.render.terminal_items import row_lines
+    from hexdag_lab.views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
+    from hexdag_lab.views.render.terminal_items import row_lines
 
     if options.changed_since is not None:
         raise ValueError(f"each case of the queue {view.id} has only one version; leave out --changed-since")
@@ -140,7 +141,7 @@ def _check_columns(options: argparse.Namespace, ids: list[str]) -> None:
 
 
 def _print_list(table: ItemTable, options: argparse.Namespace) -> None:
-    from ...views.render.terminal_items import item_lines
+    from hexdag_lab.views.render.terminal_items import item_lines
 
     matching = table.matching()
     page = table.page(matching, max(1, len(matching)) if options.all else MAX_LINES)
@@ -191,7 +192,7 @@ def print_field(name: str, text: str) -> None:
 
 
 def _export(rows: list[list[Any]], options: argparse.Namespace) -> None:
-    from ...views.session.item_pages import export_remark
+    from hexdag_lab.views.session.item_pages import export_remark
 
     path = Path(options.export)
     if path.suffix != ".csv":

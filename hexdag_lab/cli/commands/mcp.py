@@ -9,13 +9,13 @@ import sys
 import threading
 from pathlib import Path
 
-from ...agents import hosts
-from ...core.base.errors import Refused
-from ...lab.agents.invitation import Guest, command_of, invite, with_password, withdraw
-from ...lab.connection.paths import address_of
-from ...lab.lab import Lab, connection_of
-from ..loading import load
-from ..parser import Commands, watched
+from hexdag_lab.agents import hosts
+from hexdag_lab.cli.loading import load
+from hexdag_lab.cli.parser import Commands, watched
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.lab.agents.invitation import Guest, command_of, invite, with_password, withdraw
+from hexdag_lab.lab.connection.paths import address_of
+from hexdag_lab.lab.lab import Lab, connection_of
 
 TOKEN = "HEXDAG_TOKEN"  #: the environment variable with the token for `--url`, which must not appear in a command line
 
@@ -47,8 +47,8 @@ def add(commands: Commands) -> None:
 
 
 def _mcp(options: argparse.Namespace) -> int:
-    from ... import mcp
-    from ...core.dag.catalog import Catalog
+    from hexdag_lab import mcp
+    from hexdag_lab.core.dag.catalog import Catalog
 
     if options.url is not None:
         if not os.environ.get(TOKEN):

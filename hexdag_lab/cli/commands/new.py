@@ -6,7 +6,7 @@ import argparse
 from importlib.resources import files
 from pathlib import Path
 
-from ..parser import Commands
+from hexdag_lab.cli.parser import Commands
 
 TEXTS = (".ipynb", ".md", ".py")  #: files in which NAME is replaced by the name of the project
 TEMPLATES = {"pipeline": "template", "desk": "template/desk"}

@@ -6,12 +6,12 @@ import argparse
 import sys
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import visible
-from ...lab import Run
-from ...lab.lab import connection_of
-from ...lab.tools.saved_votes import pending_approvals
-from ..parser import Commands, watched
+from hexdag_lab.cli.parser import Commands, watched
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.tools.saved_votes import pending_approvals
 
 
 def add(commands: Commands) -> None:
@@ -25,7 +25,7 @@ def add(commands: Commands) -> None:
 
 
 def _pull(options: argparse.Namespace) -> int:
-    from ...file_changes.history.pulls import pull
+    from hexdag_lab.file_changes.history.pulls import pull
 
     if options.file is None and not options.markdown:
         raise ValueError(f"name the file to write, as in: hexdag-lab pull {options.run} notebook.ipynb")

@@ -9,18 +9,19 @@ import sys
 import warnings
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, dollars, first_few
-from ...core.machine.budget.budget_requests import paused
-from ...core.machine.queues.table import queue_of
-from ...core.machine.queues.troubles import FLAG_ADVICE
-from ...core.runs.ratings import FAILED, PASSED
-from ...lab import Lab, Queue
-from ...runtime.publish.cases import REVIEW_FILTERS, STATES, Case
-from ...runtime.publish.run_view import case_view, step_reader
-from ..case_files import check_spelling, read_cases
-from ..parser import Commands, screen, watched
+from hexdag_lab.cli.case_files import check_spelling, read_cases
+from hexdag_lab.cli.parser import Commands, screen, watched
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dollars, first_few
+from hexdag_lab.core.machine.budget.budget_requests import paused
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
+from hexdag_lab.core.runs.ratings import FAILED, PASSED
+from hexdag_lab.lab import Lab, Queue
+from hexdag_lab.runtime.publish.cases import REVIEW_FILTERS, STATES, Case
+from hexdag_lab.runtime.publish.run_view import case_view, step_reader
+
 from .items import MAX_LINES, print_field
 
 EXPECT = """'{"refund": null}'"""

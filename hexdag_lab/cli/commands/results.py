@@ -10,10 +10,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ...core.machine.explain.dry_runs import status_text
-from ...lab import Lab, Queue, Run
-from ...lab.proposal import ProposalHandle
-from ..parser import WORDS, Commands, must_exist, screen, version, watched
+from hexdag_lab.cli.parser import WORDS, Commands, must_exist, screen, version, watched
+from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.lab import Lab, Queue, Run
+from hexdag_lab.lab.proposal import ProposalHandle
+
 from .queues import print_outcome, print_summary
 
 KEY_ADVICE = """This command runs the stored code, with the keys in its own environment.
@@ -89,9 +90,9 @@ def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
 
 def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], options: argparse.Namespace) -> int:
     """Propose it. The outcome is shown if this process has to run it."""
-    from ...runtime.publish.receipts import VersionScores
-    from ...views.render import terminal
-    from ..follow import follow
+    from hexdag_lab.cli.follow import follow
+    from hexdag_lab.runtime.publish.receipts import VersionScores
+    from hexdag_lab.views.render import terminal
 
     must_exist(options.store)
     with watched(options.store) as lab:

@@ -9,32 +9,32 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from ...core.base.encoding import composed
-from ...core.base.errors import HexdagError, Refused, UnboundParameter
-from ...core.base.safe_text import safe_line, visible
-from ...core.base.secrets import HIDDEN
-from ...core.base.wording import counted
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.export import HOW_TO_RUN
-from ...core.dag.code_change import same_graph, same_node, with_current_code
-from ...core.dag.dag import Dag
-from ...core.machine.explain.dry_runs import dry_run_note, marked, status_text
-from ...core.machine.state import RunState
-from ...core.runs.dry_run import dry_run_of
-from ...core.studies.terms import parent_of
-from ...lab import Lab, Run
-from ...lab.dry_runs import check_same_kind
-from ...lab.file_check import checked_state
-from ...lab.inputs import check_input_names, missing_inputs, read_inputs
-from ...lab.lab import connection_of
-from ...lab.results import listed
-from ...lab.run_index import GOING_ON
-from ...runtime.stores import where
-from ...worker.results import values
-from ...worker.steps.dry_guards import loading_for
-from ..loading import load_with_module
-from ..one_line import one_line
-from ..parser import POOL, Commands, must_exist, pair, screen, watched
+from hexdag_lab.cli.loading import load_with_module
+from hexdag_lab.cli.one_line import one_line
+from hexdag_lab.cli.parser import POOL, Commands, must_exist, pair, screen, watched
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import HexdagError, Refused, UnboundParameter
+from hexdag_lab.core.base.safe_text import safe_line, visible
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.export import HOW_TO_RUN
+from hexdag_lab.core.dag.code_change import same_graph, same_node, with_current_code
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, marked, status_text
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.dry_run import dry_run_of
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.lab.dry_runs import check_same_kind
+from hexdag_lab.lab.file_check import checked_state
+from hexdag_lab.lab.inputs import check_input_names, missing_inputs, read_inputs
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.results import listed
+from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.runtime.stores import where
+from hexdag_lab.worker.results import values
+from hexdag_lab.worker.steps.dry_guards import loading_for
 
 MAX_PLANNED = 10  #: actions that are printed after a dry run
 INPUT = "an input of the graph; repeatable; parsed by the parameter's annotation, or else as JSON or text"
@@ -59,10 +59,10 @@ def add(commands: Commands) -> None:
 
 
 def _run(options: argparse.Namespace) -> int:
-    from ...core.dag.dag import Dag
-    from ...runtime.publish.receipts import VersionScores
-    from ...views.render import terminal
-    from ..follow_study import follow_with_studies
+    from hexdag_lab.cli.follow_study import follow_with_studies
+    from hexdag_lab.core.dag.dag import Dag
+    from hexdag_lab.runtime.publish.receipts import VersionScores
+    from hexdag_lab.views.render import terminal
 
     if options.allow and not options.dry_run:
         raise ValueError("--allow is for a dry run, and a real run may reach any host; add --dry-run, or leave it out")
@@ -226,9 +226,9 @@ def _traces(run: Run) -> None:
 
 
 def _attach(options: argparse.Namespace) -> int:
-    from ...runtime.publish.receipts import VersionScores
-    from ...views.render import terminal
-    from ..follow_study import follow_with_studies
+    from hexdag_lab.cli.follow_study import follow_with_studies
+    from hexdag_lab.runtime.publish.receipts import VersionScores
+    from hexdag_lab.views.render import terminal
 
     console = screen()
     must_exist(options.store)

@@ -10,18 +10,18 @@ import signal
 import sys
 from functools import partial
 
-from ...core.base.errors import HexdagError
-from ...lab.connection.connect import LeaderOptions
-from ...lab.connection.paths import login
-from ...lab.connection.registry import Announcement
-from ...lab.connection.service import Service, end, leader_of
-from ...lab.notifiers import Notifiers
-from ...lab.study.stand_in import StandIn
-from ...runtime.journal import store_schema
-from ...runtime.leader.leader_lease import SERVICE_SECONDS
-from ...runtime.pools import checked_regions, pool_from_text
-from ...runtime.stores import where
-from ..parser import Commands, must_exist
+from hexdag_lab.cli.parser import Commands, must_exist
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.lab.connection.connect import LeaderOptions
+from hexdag_lab.lab.connection.paths import login
+from hexdag_lab.lab.connection.registry import Announcement
+from hexdag_lab.lab.connection.service import Service, end, leader_of
+from hexdag_lab.lab.notifiers import Notifiers
+from hexdag_lab.lab.study.stand_in import StandIn
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS
+from hexdag_lab.runtime.pools import checked_regions, pool_from_text
+from hexdag_lab.runtime.stores import where
 
 MIN_TTL = 1.0  #: seconds of a lease
 

@@ -7,12 +7,12 @@ import json
 from itertools import groupby
 from typing import Any
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
-from ...core.machine.explain.dry_runs import dry_run_note
-from ...runtime.publish.run_view import RunView, actions_in, steps_in
-from ...runtime.publish.step_list import RecordedStep
-from ..parser import Commands, watched
+from hexdag_lab.cli.parser import Commands, watched
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
+from hexdag_lab.runtime.publish.run_view import RunView, actions_in, steps_in
+from hexdag_lab.runtime.publish.step_list import RecordedStep
 
 MAX_RESULT = 200  #: characters
 FIGURES = ("node", "item", "kind", "state", "replayed", "recorded", "is_action", "depth", "seconds", "cost")

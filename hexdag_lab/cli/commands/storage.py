@@ -8,23 +8,23 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from ...core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
-from ...core.base.wording import counted, size
-from ...core.machine.execution.pruning import KEEP
-from ...core.machine.explain.dry_runs import marked
-from ...lab.lab import connection_of
-from ...lab.runs import refuse_study
-from ...lab.tools import disk
-from ...lab.tools.disk import LabUsage, usage
-from ...lab.tools.storage_admin import check_not_own, history_named, storage_of, storages_of
-from ...runtime.journal import store_schema
-from ...runtime.journal.blob_collection import swept
-from ...runtime.journal.compaction import Compaction
-from ...runtime.journal.export_import import Moved, exported, imported
-from ...runtime.journal.file_journal_copy import export_history, import_history, is_exported_history
-from ...runtime.journal.missing_blobs import Reference, listed
-from ...runtime.journal.run_list import listed_runs
-from ..parser import Commands, must_exist, watched
+from hexdag_lab.cli.parser import Commands, must_exist, watched
+from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.wording import counted, size
+from hexdag_lab.core.machine.execution.pruning import KEEP
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.runs import refuse_study
+from hexdag_lab.lab.tools import disk
+from hexdag_lab.lab.tools.disk import LabUsage, usage
+from hexdag_lab.lab.tools.storage_admin import check_not_own, history_named, storage_of, storages_of
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.blob_collection import swept
+from hexdag_lab.runtime.journal.compaction import Compaction
+from hexdag_lab.runtime.journal.export_import import Moved, exported, imported
+from hexdag_lab.runtime.journal.file_journal_copy import export_history, import_history, is_exported_history
+from hexdag_lab.runtime.journal.missing_blobs import Reference, listed
+from hexdag_lab.runtime.journal.run_list import listed_runs
 
 
 def add(commands: Commands) -> None:

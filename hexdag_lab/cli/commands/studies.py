@@ -9,17 +9,17 @@ from contextlib import nullcontext, redirect_stdout, suppress
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.run import NodeState
-from ...core.runs.sandbox import UNCONFINED, Sandbox
-from ...core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
-from ...lab import Experiment, Lab, Run, Study
-from ...text_files import read_text
-from ..named_agents import add_options, named_agents
-from ..parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
-from ..study_limits import limits_of
+from hexdag_lab.cli.named_agents import add_options, named_agents
+from hexdag_lab.cli.parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
+from hexdag_lab.cli.study_limits import limits_of
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.sandbox import UNCONFINED, Sandbox
+from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
+from hexdag_lab.lab import Experiment, Lab, Run, Study
+from hexdag_lab.text_files import read_text
 
 POOL = '"dask", "inline" or a scheduler, if no process leads'
 USAGE = "%(prog)s (FILE | RUN OBJECTIVE) [OPTIONS] [-- SCRIPT'S ARGS]"
@@ -147,7 +147,7 @@ def _sandbox(options: argparse.Namespace) -> Sandbox | bool:
 
 
 def _improve(options: argparse.Namespace) -> int:
-    from ..follow_study import follow_opening, print_proposal, say_detached
+    from hexdag_lab.cli.follow_study import follow_opening, print_proposal, say_detached
 
     sandbox = _sandbox(options)
     options.agents = named_agents(options)
@@ -184,7 +184,7 @@ def _improve(options: argparse.Namespace) -> int:
 
 def _improve_file(options: argparse.Namespace, sandbox: Sandbox | bool) -> int:
     options.continues = ""
-    from ..improve_file import improve_file
+    from hexdag_lab.cli.improve_file import improve_file
 
     if flags := [name for name in ("best", "holdout", "rows") if getattr(options, name)]:
         options.usage_error(f"--{flags[0]} is for a run, with an objective and --may-change")
@@ -231,8 +231,8 @@ def _has_terminal() -> bool:
 
 
 def _experiments(options: argparse.Namespace) -> None:
-    from ...views.render import terminal_study
-    from ..follow_study import follow_study, status
+    from hexdag_lab.cli.follow_study import follow_study, status
+    from hexdag_lab.views.render import terminal_study
 
     with watched(options.store) as lab:
         study = chosen_study(lab.open_run(options.run), options.study)
@@ -257,8 +257,8 @@ def _experiments(options: argparse.Namespace) -> None:
 
 
 def _submit(options: argparse.Namespace) -> int:
-    from ...views.render import terminal_study
-    from ..follow_study import conclude, wait_for
+    from hexdag_lab.cli.follow_study import conclude, wait_for
+    from hexdag_lab.views.render import terminal_study
 
     code = {node: read_text(Path(file)) for node, file in (pair(text, "--code") for text in options.code)}
     params: dict[str, dict[str, Any]] = {}
@@ -291,7 +291,7 @@ def _submit(options: argparse.Namespace) -> int:
 
 
 def _stop(options: argparse.Namespace) -> None:
-    from ..follow_study import conclude
+    from hexdag_lab.cli.follow_study import conclude
 
     with leading_lab(options) as lab:
         study = chosen_study(lab.attach(options.run), options.study)
@@ -301,8 +301,8 @@ def _stop(options: argparse.Namespace) -> None:
 
 
 def _stop_experiment(options: argparse.Namespace) -> None:
-    from ...views.render import terminal_study
-    from ..follow_study import conclude
+    from hexdag_lab.cli.follow_study import conclude
+    from hexdag_lab.views.render import terminal_study
 
     with leading_lab(options) as lab:
         study = chosen_study(lab.attach(options.run), options.study)
@@ -321,7 +321,7 @@ def _discard(options: argparse.Namespace) -> None:
 
 
 def _extend(options: argparse.Namespace) -> int:
-    from ..follow_study import print_proposal, status
+    from hexdag_lab.cli.follow_study import print_proposal, status
 
     if not (options.experiments or options.seconds or options.cost):
         raise ValueError("say how much to add, as with --seconds 600, --experiments 20 or both")
@@ -340,7 +340,7 @@ def _extend(options: argparse.Namespace) -> int:
 
 
 def _finish(options: argparse.Namespace) -> None:
-    from ..follow_study import print_proposal
+    from hexdag_lab.cli.follow_study import print_proposal
 
     with leading_lab(options) as lab:
         run = lab.attach(options.run)
@@ -373,7 +373,7 @@ def chosen_study(run: Run, name: str | None) -> Study:
 
 
 def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
-    from ..follow_study import status
+    from hexdag_lab.cli.follow_study import status
 
     state, proposal = study.state, study.proposal
     evidence = None if proposal is None else proposal.evidence

@@ -7,19 +7,20 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ...agents import Agent, hosts, name_of
-from ...built_in_agents.listing import built_in_names
-from ...command_agents.programs import PROGRAMS
-from ...core.base.errors import Refused
-from ...core.base.wording import listed
-from ...core.machine.studies.team import check_invitation
-from ...core.proposals.proposal import ProposalState
-from ...core.studies.terms import is_study, parent_of
-from ...lab import Experiment, Study
-from ...lab.agents.invitation import invited
-from ...lab.lab import connection_of
-from ..named_agents import named_agents
-from ..parser import Commands, screen
+from hexdag_lab.agents import Agent, hosts, name_of
+from hexdag_lab.built_in_agents.listing import built_in_names
+from hexdag_lab.cli.named_agents import named_agents
+from hexdag_lab.cli.parser import Commands, screen
+from hexdag_lab.command_agents.programs import PROGRAMS
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.studies.team import check_invitation
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.lab import Experiment, Study
+from hexdag_lab.lab.agents.invitation import invited
+from hexdag_lab.lab.lab import connection_of
+
 from .studies import POOL, chosen_study, leading_lab
 
 
@@ -57,7 +58,7 @@ def _open_study(options: argparse.Namespace) -> Iterator[Study]:
 
 
 def _invite(options: argparse.Namespace) -> int:
-    from ..follow_study import print_proposal
+    from hexdag_lab.cli.follow_study import print_proposal
 
     with _open_study(options) as study:
         if study.state is not None:
@@ -94,7 +95,7 @@ def _newcomer(study: Study, options: argparse.Namespace) -> Agent | str:
 
 
 def _leave(options: argparse.Namespace) -> None:
-    from ..follow_study import conclude
+    from hexdag_lab.cli.follow_study import conclude
 
     with _open_study(options) as study:
         study.leave(by=options.by)

@@ -5,11 +5,11 @@ from __future__ import annotations
 import argparse
 import sys
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import quoted
-from ...core.machine.explain.dry_runs import status_text
-from ...lab import Lab, Run
-from ..parser import POOL, Commands, screen, watched
+from hexdag_lab.cli.parser import POOL, Commands, screen, watched
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import quoted
+from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.lab import Lab, Run
 
 
 def add(commands: Commands) -> None:
@@ -21,7 +21,7 @@ def add(commands: Commands) -> None:
 
 
 def _tell(options: argparse.Namespace) -> int:
-    from ..follow_study import follow_with_studies
+    from hexdag_lab.cli.follow_study import follow_with_studies
 
     try:
         with watched(options.store) as lab:
@@ -44,7 +44,7 @@ def _tell(options: argparse.Namespace) -> int:
 
 def _ask(run: Run, options: argparse.Namespace, by: str) -> bool:
     """Print the agent's answer. Returns whether it is a proposal."""
-    from ...views.render import terminal
+    from hexdag_lab.views.render import terminal
 
     told = run.tell(options.agent, options.text, by=by, via="key")
     print(f"{options.agent} is thinking …", file=sys.stderr)

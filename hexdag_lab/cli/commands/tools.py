@@ -14,15 +14,15 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...core.base.safe_text import quoted, safe
-from ...lab import Lab
-from ...lab.agents.invitation import Guest, invited, with_password
-from ...lab.lab import connection_of
-from ...text_files import read_stdin, read_text
-from ..parser import STORE, Commands, given, node_parameter, watched
+from hexdag_lab.cli.parser import STORE, Commands, given, node_parameter, watched
+from hexdag_lab.core.base.safe_text import quoted, safe
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.agents.invitation import Guest, invited, with_password
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.text_files import read_stdin, read_text
 
 if TYPE_CHECKING:
-    from ...agent_tools.tools import Tool
+    from hexdag_lab.agent_tools.tools import Tool
 
 #: the tools that are also commands of their own; `experiments` and `finish-study` are those of people
 SHORT = {
@@ -42,7 +42,7 @@ def add(commands: Commands) -> None:
 
 
 def _add_tools(parser: argparse.ArgumentParser) -> None:
-    from ...agent_tools.tools import TOOLS  # slow to load, and other commands do not need it
+    from hexdag_lab.agent_tools.tools import TOOLS  # slow to load, and other commands do not need it
 
     tools = parser.add_subparsers(required=True, metavar="TOOL")
     for name, tool in TOOLS.items():
@@ -53,7 +53,7 @@ def _add_tools(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_flags(name: str, parser: argparse.ArgumentParser) -> None:
-    from ...agent_tools.tools import TOOLS
+    from hexdag_lab.agent_tools.tools import TOOLS
 
     tool = TOOLS[name]
     parser.description = tool.description
@@ -86,8 +86,8 @@ def _needed(tool: Tool, key: str) -> str:
 
 
 def _call(options: argparse.Namespace) -> int:
-    from ...agent_tools.toolbox import Toolbox
-    from ...agent_tools.tools import call
+    from hexdag_lab.agent_tools.toolbox import Toolbox
+    from hexdag_lab.agent_tools.tools import call
 
     arguments = _arguments(options)  # its files are relative to the caller's directory
     if options.directory is not None:

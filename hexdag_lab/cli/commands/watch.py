@@ -15,20 +15,20 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.machine.explain.dry_runs import marked
-from ...core.machine.state import RunState
-from ...core.machine.steps.doubts import with_same_cause
-from ...core.proposals.proposal import ProposalState, run_of
-from ...core.runs.run import RunStatus
-from ...core.studies.terms import parent_of
-from ...lab import Lab
-from ...lab.lab import connection_of
-from ...lab.run_index import GOING_ON, RunRow
-from ...runtime.stores import where
-from ..parser import Commands, describe_other_labs, screen, version, watched
+from hexdag_lab.cli.parser import Commands, describe_other_labs, screen, version, watched
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.doubts import with_same_cause
+from hexdag_lab.core.proposals.proposal import ProposalState, run_of
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.run_index import GOING_ON, RunRow
+from hexdag_lab.runtime.stores import where
 
 MEMBERS_ONLY = "HEXDAG_SERVE_MEMBERS_ONLY"  #: set by JupyterLab's side bar, whose users have not been invited
 
@@ -89,7 +89,7 @@ def _status(row: RunRow) -> str:
 def _runs(options: argparse.Namespace) -> None:
     from rich.table import Table
 
-    from ...file_changes.histories import file_histories
+    from hexdag_lab.file_changes.histories import file_histories
 
     table = Table("run", "status", "version", "nodes", "open", "by")
     with watched(options.store) as lab:
@@ -128,7 +128,7 @@ def _count_passed(lab: Lab, row: RunRow) -> int:
 
 
 def _serve(options: argparse.Namespace) -> None:
-    from ...views.web import access, dashboard
+    from hexdag_lab.views.web import access, dashboard
 
     given = access.server_options(
         options.basic_auth, options.oauth_provider, options.cookie_secret, key=options.oauth_key,
@@ -146,7 +146,7 @@ def _serve(options: argparse.Namespace) -> None:
 
 def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
     """Without a seat, an address could not vote."""
-    from ...lab.reviewers import add_to_open_runs
+    from hexdag_lab.lab.reviewers import add_to_open_runs
 
     active = [row.id for row in lab.runs() if row.open or row.status in GOING_ON]
     runs = list(dict.fromkeys([*active, *(parent_of(study.id) for study in lab.open_studies())]))
@@ -156,7 +156,7 @@ def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
 
 
 def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, str]) -> None:
-    from ...views.web import access
+    from hexdag_lab.views.web import access
 
     addresses = {agent: f"http://127.0.0.1:{port}/?token={token}" for token, agent in tokens.items()}
     if options.json:
@@ -190,12 +190,12 @@ def _until_input_ends() -> None:
 
 
 def _inbox(options: argparse.Namespace) -> None:
-    from ...views.model import card_model
-    from ...views.model.changed_rows import add_row_texts
-    from ...views.render import terminal, terminal_calls
-    from ...views.session.card_trials import trial_lines
-    from ...views.session.expired import Renewals
-    from ...views.session.inbox import inbox_groups
+    from hexdag_lab.views.model import card_model
+    from hexdag_lab.views.model.changed_rows import add_row_texts
+    from hexdag_lab.views.render import terminal, terminal_calls
+    from hexdag_lab.views.session.card_trials import trial_lines
+    from hexdag_lab.views.session.expired import Renewals
+    from hexdag_lab.views.session.inbox import inbox_groups
 
     console = screen()
     with watched(options.store) as lab:
@@ -240,7 +240,7 @@ def _inbox(options: argparse.Namespace) -> None:
 
 def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) -> set[str]:
     """Print a question, and return the ids of the others that are on its card."""
-    from ...views.render import terminal, terminal_calls
+    from hexdag_lab.views.render import terminal, terminal_calls
 
     console = screen()
     question = state.questions[id_]
@@ -250,7 +250,7 @@ def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) ->
 
 
 def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
-    from ...views.model.tool_calls import item_data, step_data
+    from hexdag_lab.views.model.tool_calls import item_data, step_data
 
     found: list[dict[str, Any]] = []
     for item in lab.inbox():
@@ -280,7 +280,7 @@ def _diff(options: argparse.Namespace) -> None:
 
 
 def _code(options: argparse.Namespace) -> None:
-    from ...lab.run import export_code
+    from hexdag_lab.lab.run import export_code
 
     with watched(options.store) as lab:
         exported = export_code(lab.open_run(options.run), options.version)
@@ -290,8 +290,8 @@ def _code(options: argparse.Namespace) -> None:
 
 
 def _replay(options: argparse.Namespace) -> None:
-    from ...core.machine.explain.story import sentence
-    from ...views.render import terminal
+    from hexdag_lab.core.machine.explain.story import sentence
+    from hexdag_lab.views.render import terminal
 
     with watched(options.store) as lab:
         run, console = lab.open_run(options.run), screen()

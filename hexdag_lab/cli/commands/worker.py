@@ -7,7 +7,7 @@ import asyncio
 import logging
 from typing import Any
 
-from ..parser import Commands
+from hexdag_lab.cli.parser import Commands
 
 
 def add(commands: Commands) -> None:
@@ -39,7 +39,7 @@ def add(commands: Commands) -> None:
 def _worker(options: argparse.Namespace) -> None:
     from distributed.security import Security
 
-    from ...worker.dask.connect import WorkerOptions, default_name, join
+    from hexdag_lab.worker.dask.connect import WorkerOptions, default_name, join
 
     if options.threads < 1:
         raise ValueError(f"--threads must be 1 or more, not {options.threads}")

@@ -17,10 +17,11 @@ from math import log
 from types import FunctionType
 from typing import Any, Final, Literal, get_origin, get_type_hints
 
-from ..base.codec import record
-from ..base.encoding import composed
-from ..base.errors import DuplicateNode, SchemaError, UnknownNode
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import DuplicateNode, SchemaError, UnknownNode
+from hexdag_lab.core.base.frozen import FrozenDict
+
 from .code.signature.models import is_model
 from .node import NodeSpec, current, spec_of
 from .options import check_name

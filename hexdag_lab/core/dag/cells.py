@@ -9,8 +9,9 @@ import ast
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, TypeGuard
 
-from ..base.errors import SchemaError
-from ..base.safe_text import python_lines
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.safe_text import python_lines
+
 from .code.syntax import ImportStatement, name_nodes, single_imports
 from .magics import ExportedWrappers, translate_cell
 from .node import NodeSpec

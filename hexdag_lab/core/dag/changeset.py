@@ -19,11 +19,12 @@ from dataclasses import astuple, dataclass, field, replace
 from functools import partial
 from typing import Any, Literal
 
-from ..base.canon import digest, hash_of
-from ..base.codec import decode, encode, record, register
-from ..base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
-from ..base.frozen import FrozenDict
-from ..base.wording import counted, first_few
+from hexdag_lab.core.base.canon import digest, hash_of
+from hexdag_lab.core.base.codec import decode, encode, record, register
+from hexdag_lab.core.base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import counted, first_few
+
 from .code.source.definitions import NodeSource, SourceTable, sources_in
 from .code.source.text_nodes import source_diff
 from .conflict import Conflict

@@ -9,9 +9,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from ..base.canon import order_of
-from ..base.errors import UnboundParameter, UnknownNode, error_with_fix
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.canon import order_of
+from hexdag_lab.core.base.errors import UnboundParameter, UnknownNode, error_with_fix
+from hexdag_lab.core.base.frozen import FrozenDict
+
 from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES

@@ -10,7 +10,8 @@ from contextlib import suppress
 from textwrap import dedent
 from typing import NamedTuple
 
-from ..base.wording import shortened
+from hexdag_lab.core.base.wording import shortened
+
 from .cells import CELLS, statements_of
 from .changeset import Changeset
 from .code.lookups import modules_imported

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ..base.codec import record
-from ..base.errors import CycleError, DagError, TypeMismatch, UnboundParameter
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import CycleError, DagError, TypeMismatch, UnboundParameter
 
 
 @record

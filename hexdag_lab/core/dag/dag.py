@@ -12,14 +12,15 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
-from ..base.codec import register
-from ..base.encoding import composed
-from ..base.errors import DuplicateNode
-from ..base.persistent.merkle import MerkleMap
-from ..base.persistent.overlay import Overlay
-from ..base.screens import bundle
-from ..base.speedups import in_bulk
-from ..base.wording import and_more, counted
+from hexdag_lab.core.base.codec import register
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import DuplicateNode
+from hexdag_lab.core.base.persistent.merkle import MerkleMap
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.core.base.wording import and_more, counted
+
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .formats import dag_text

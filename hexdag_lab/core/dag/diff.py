@@ -6,8 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from ..base.screens import bundle
-from ..base.wording import dollars
+from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.base.wording import dollars
+
 from .changeset import Changeset
 from .code.display.text_diff import Differ
 from .dag import Dag

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from types import FrameType
 from typing import Any
 
-from ..base.errors import Refused
+from hexdag_lab.core.base.errors import Refused
 
 
 class FollowingRun(ABC):

@@ -17,7 +17,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ..base.canon import digest, hash_of
+from hexdag_lab.core.base.canon import digest, hash_of
+
 from .changeset import Changeset
 from .code.identity.function_code import Code
 from .dag import Dag

@@ -11,7 +11,8 @@ import re
 from itertools import accumulate
 from typing import NamedTuple
 
-from ..base.safe_text import python_lines
+from hexdag_lab.core.base.safe_text import python_lines
+
 from .code.slicing import bound_by
 from .code.syntax import parsed, tree_or_none
 

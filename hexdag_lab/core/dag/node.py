@@ -16,12 +16,13 @@ from operator import attrgetter
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
 
-from ..base.canon import canonical, joined, order_of
-from ..base.encoding import composed
-from ..base.errors import InvalidName, SchemaError, UnboundParameter
-from ..base.field_types import brief
-from ..base.frozen import FrozenDict
-from ..base.limits import check_params
+from hexdag_lab.core.base.canon import canonical, joined, order_of
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import InvalidName, SchemaError, UnboundParameter
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.limits import check_params
+
 from .code.identity.assigned_globals import assigned_globals
 from .code.identity.definition_source import source_of
 from .code.identity.function_code import Code, Param, Shape, code_of

@@ -14,8 +14,8 @@ from operator import attrgetter
 from typing import Any, Protocol, runtime_checkable
 from unicodedata import normalize
 
-from ..base.canon import canonical
-from ..base.errors import InvalidName, SchemaError
+from hexdag_lab.core.base.canon import canonical
+from hexdag_lab.core.base.errors import InvalidName, SchemaError
 
 _NAME = re.compile(r"[^\W\d][\w-]{0,127}")
 _NOTHING = Fraction(0)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..base.errors import SchemaError
+from hexdag_lab.core.base.errors import SchemaError
 
 
 def part(_whole: Any, /, *, of: str, part: str, outputs: Sequence[str]) -> Any:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
-from ..base.speedups import last_answer_to_all
+from hexdag_lab.core.base.speedups import last_answer_to_all
+
 from .dag import Dag
 from .structure.entry import Entry
 

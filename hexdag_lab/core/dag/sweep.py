@@ -9,8 +9,9 @@ from itertools import product
 from math import prod
 from typing import Any
 
-from ..base.errors import DuplicateNode, InvalidName, SchemaError
-from ..base.limits import large_graph
+from hexdag_lab.core.base.errors import DuplicateNode, InvalidName, SchemaError
+from hexdag_lab.core.base.limits import large_graph
+
 from .options import check_name
 
 _BY_HAND = "name the nodes yourself: [{0}.as_node(f'{0}_{{i}}', …) for i, value in enumerate(values)]"

@@ -15,8 +15,9 @@ from functools import lru_cache
 from types import GenericAlias
 from typing import Any, NamedTuple
 
-from ..base.codec import namedtuple
-from ..base.errors import TypeMismatch, UnboundParameter
+from hexdag_lab.core.base.codec import namedtuple
+from hexdag_lab.core.base.errors import TypeMismatch, UnboundParameter
+
 from .code.identity.function_code import Param
 from .code.signature.annotations import UNKNOWN, demands, misfits, returned, shown, values_of
 from .code.signature.models import misfit, misfit_in_dict, misfit_of_type

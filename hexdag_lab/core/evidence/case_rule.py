@@ -11,9 +11,10 @@ from math import sqrt
 from statistics import NormalDist
 from typing import Literal, NamedTuple
 
-from ..base.wording import counted
-from ..runs.case_runs import CaseRun, CaseSide, ComparedCase
-from ..runs.sandbox import Measure
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide, ComparedCase
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .figures import HoldoutVerdict
 from .verdict_rule import MeasuredChange, Ruling, confidence_of, rule_on
 

@@ -9,9 +9,10 @@ from fractions import Fraction
 from functools import cached_property
 from typing import Literal, NamedTuple
 
-from ..base.wording import counted, listed
-from ..runs.action_diff import ActionChange, ChangeKind, amounts_in, diff_actions
-from ..runs.case_runs import CaseRun, ComparedCase
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.core.runs.action_diff import ActionChange, ChangeKind, amounts_in, diff_actions
+from hexdag_lab.core.runs.case_runs import CaseRun, ComparedCase
+
 from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
 from .figures import HoldoutVerdict
 from .verdict_rule import Ruling

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Literal
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
+
 from .finding import Finding, FindingEffect, FindingState
 
 CaveatKind = Literal["note", "pause", "doubt", "exposure", "leak"]

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from ..base.wording import listed, span
-from ..runs.sandbox import UNCONFINED
+from hexdag_lab.core.base.wording import listed, span
+from hexdag_lab.core.runs.sandbox import UNCONFINED
+
 from .digits import rounded_pair
 from .figures import EvidenceFigures
 from .finding import AGAIN, Finding, Option, caution, doubt, not_run, passed, remark

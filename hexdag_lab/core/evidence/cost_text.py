@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..base.safe_text import safe_line
-from ..base.wording import counted, dollars, listed, shortened, span
-from ..runs.model_calls import advise_price
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dollars, listed, shortened, span
+from hexdag_lab.core.runs.model_calls import advise_price
+
 from .digits import rounded_interval
 from .figures import EvidenceFigures
 from .row_changes import CostOfPass, RowChanges

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
+
 from .caveat import Caveat, as_caveats, as_findings, caveats_of
 from .checks import CHECKS
 from .digits import rounded_pair

@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from ..base.codec import STORED_AS, record
-from ..base.frozen import FrozenDict
-from ..runs.change_summary import ChangeSummary
-from ..runs.experiment import ControlOutcome
-from ..runs.metrics import Direction
+from hexdag_lab.core.base.codec import STORED_AS, record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.runs.change_summary import ChangeSummary
+from hexdag_lab.core.runs.experiment import ControlOutcome
+from hexdag_lab.core.runs.metrics import Direction
+
 from .caveat import Caveat
 from .finding import Finding
 from .row_changes import RowChanges

@@ -6,11 +6,12 @@ from dataclasses import asdict, replace
 from math import isfinite
 from typing import Any
 
-from ..base.codec import record
-from ..dag.cells import Prompts
-from ..runs.files import Files
-from ..runs.metrics import Direction
-from ..runs.model_errors import ModelErrors
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.model_errors import ModelErrors
+
 from .evidence import Evidence
 from .finding import Finding, first_mistake, worst_first
 from .keep_rule import REASONS_TO_KEEP, KeepReason

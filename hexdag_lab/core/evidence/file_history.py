@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..runs.metrics import Direction
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.runs.metrics import Direction
+
 from .figures import HoldoutVerdict
 
 VersionOrigin = Literal["edit", "pull", "undo", "restore"]

@@ -8,10 +8,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, Literal
 
-from ..base.codec import decode, record
-from ..base.safe_text import safe_line
-from ..base.wording import counted
-from ..dag.cells import Place
+from hexdag_lab.core.base.codec import decode, record
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.cells import Place
+
 from .digits import rounded_as_printed
 
 FindingState = Literal["passed", "warned", "failed", "not_run"]

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ..base.codec import record
-from ..base.safe_text import safe_line
-from ..dag.cells import Prompts
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import Prompts
+
 from .digits import rounded_as_printed
 from .finding import MARKS, Finding, Reader
 

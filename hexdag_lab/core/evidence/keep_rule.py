@@ -9,7 +9,8 @@ from __future__ import annotations
 from math import erf, sqrt
 from typing import Literal
 
-from ..runs.sandbox import Measure
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .figures import HoldoutVerdict
 from .verdict_rule import RISK, MeasuredChange, few_differences, is_gain, verdict_of
 

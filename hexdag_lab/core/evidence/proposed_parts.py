@@ -6,10 +6,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 
-from ..base.errors import Refused
-from ..base.safe_text import safe_line
-from ..base.wording import counted, listed, shortened
-from ..runs.change_summary import FeatureChange, ModelChange
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, listed, shortened
+from hexdag_lab.core.runs.change_summary import FeatureChange, ModelChange
+
 from .digits import rounded_gain
 from .figures import EvidenceFigures, Gain
 

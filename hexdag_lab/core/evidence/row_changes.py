@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
 
 MAX_KEPT_ROWS = 2_000  #: the others are only counted
 MAX_TEXT_LENGTH = 2_000  #: characters of an input, a label or an answer

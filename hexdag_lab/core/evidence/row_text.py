@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..base.safe_text import safe_line, visible
-from ..base.word_diff import compare_words, excerpt, text_of
-from ..base.wording import counted, first_few, shortened
+from hexdag_lab.core.base.safe_text import safe_line, visible
+from hexdag_lab.core.base.word_diff import compare_words, excerpt, text_of
+from hexdag_lab.core.base.wording import counted, first_few, shortened
+
 from .row_changes import ChangedRow, RowChanges
 
 MIN_TELLING_ROWS = 60  #: fewer can prove only a very large change

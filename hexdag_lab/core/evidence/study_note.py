@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
 
 
 @record

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
-from ..base.safe_text import safe_line
-from ..base.wording import listed, span
-from ..runs.metrics import better
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed, span
+from hexdag_lab.core.runs.metrics import better
+
 from .cost_text import cost_line, price_advice, trade_off
 from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .figures import EvidenceFigures

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..runs.metrics import Direction
-from ..runs.sandbox import MIN_DIFFERENCES, Measure
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES, Measure
+
 from .figures import HoldoutVerdict
 
 RISK = 0.05  #: outside the interval of a first comparison

@@ -9,14 +9,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ..base.errors import Refused
-from ..dag.catalog import HIGH
-from ..dag.changeset import Changeset
-from ..runs.attempt import FIRST_TEST_FENCE
-from ..runs.budget import budget_of
-from ..runs.cases import WALKER
-from ..runs.run import SETTLED, RunStatus
-from ..votes.policies.people import PersonForRisk
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.catalog import HIGH
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.runs.attempt import FIRST_TEST_FENCE
+from hexdag_lab.core.runs.budget import budget_of
+from hexdag_lab.core.runs.cases import WALKER
+from hexdag_lab.core.runs.run import SETTLED, RunStatus
+from hexdag_lab.core.votes.policies.people import PersonForRisk
+
 from . import effects as ef
 from . import events as ev
 from . import messages as ms

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ..dag.changeset import Changeset
-from ..dag.dag import Dag
-from ..runs.attempt import Task
-from ..runs.files import Files
-from ..runs.model_calls import CallGrant, Grants
-from ..runs.reuse import Recipe
-from ..runs.steps import Wake
-from ..runs.value import Kept
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.model_calls import CallGrant, Grants
+from hexdag_lab.core.runs.reuse import Recipe
+from hexdag_lab.core.runs.steps import Wake
+from hexdag_lab.core.runs.value import Kept
+
 from .messages import Message
 
 

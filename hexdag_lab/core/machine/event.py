@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import field
 from typing import TYPE_CHECKING
 
-from ..base.codec import record
-from ..proposals.proposal import Proposal
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.proposals.proposal import Proposal
 
 
 class Base:

@@ -8,34 +8,35 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..dag.catalog import Listed
-from ..dag.changeset import Changeset
-from ..dag.conflict import Conflict
-from ..dag.dag import Dag
-from ..proposals.proposal import Check, Effect, Judgement, Proposal
-from ..runs.agent_calls import Call
-from ..runs.budget import Budget
-from ..runs.cases import QueueTerms
-from ..runs.dry_run import DryRun
-from ..runs.files import Files
-from ..runs.items import ItemReport
-from ..runs.model_calls import DEFAULT_MODELS, Models
-from ..runs.question import Ask
-from ..runs.region import Reach
-from ..runs.reuse import Made
-from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
-from ..runs.shards import ShardChange, ShardProgress
-from ..runs.value import Kept
-from ..runs.worker import WorkerState
-from ..votes.advice import Advice
-from ..votes.agent import Seat
-from ..votes.ballot import Ballot
-from ..votes.credit import ToolCredit
-from ..votes.policy import Policy
-from ..votes.signed import Proof
-from ..votes.trust import Trust
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.catalog import Listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal
+from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.items import ItemReport
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.region import Reach
+from hexdag_lab.core.runs.reuse import Made
+from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
+from hexdag_lab.core.runs.shards import ShardChange, ShardProgress
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.votes.advice import Advice
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Ballot
+from hexdag_lab.core.votes.credit import ToolCredit
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.core.votes.signed import Proof
+from hexdag_lab.core.votes.trust import Trust
+
 from .case_tests.events import CaseJobChanged as CaseJobChanged
 from .case_tests.events import CaseTestCharged as CaseTestCharged
 from .case_tests.events import CaseTested as CaseTested

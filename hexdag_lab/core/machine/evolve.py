@@ -10,14 +10,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any
 
-from ..base.frozen import FrozenDict
-from ..proposals.turn import Discussion
-from ..runs.budget import begin_day, budget_of
-from ..runs.question import Question
-from ..runs.rank import ranked
-from ..runs.reuse import UNUSED
-from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
-from ..votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.proposals.turn import Discussion
+from hexdag_lab.core.runs.budget import begin_day, budget_of
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.rank import ranked
+from hexdag_lab.core.runs.reuse import UNUSED
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+
 from . import events as ev
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked

@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
-from ..dag.code.source.pieces import same_call, same_function
-from ..dag.code.source.text_nodes import is_text, own_params
-from ..dag.code_change import same_node
-from ..dag.dag import Dag
-from ..dag.node import NodeSpec
-from ..dag.options import SHARED
+from hexdag_lab.core.dag.code.source.pieces import same_call, same_function
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.options import SHARED
+
 from .state import RunState, Version
 
 ABSENT = object()  #: stands for a value that does not exist

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..base.persistent.heap import items
-from ..proposals.proposal import TERMINAL, ProposalState
-from ..runs.experiment import BASELINE
-from ..runs.run import SETTLED, NodeState, RunStatus
-from ..votes.policies.people import opinion_of
-from ..votes.policy import Verdict
+from hexdag_lab.core.base.persistent.heap import items
+from hexdag_lab.core.proposals.proposal import TERMINAL, ProposalState
+from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Verdict
+
 from .execution.attempt_failures import FAULTS
 from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of

@@ -7,43 +7,44 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.frozen import FrozenDict
-from ..dag.catalog import Listed
-from ..dag.changeset import Changeset
-from ..dag.dag import Dag
-from ..evidence.evidence import Evidence
-from ..evidence.fix_summary import FixSummary
-from ..proposals.steer import Steer
-from ..runs.agent_calls import Call
-from ..runs.budget import Budget
-from ..runs.cases import NewCase, QueueTerms
-from ..runs.change_summary import ChangeSummary
-from ..runs.dry_run import DryRun
-from ..runs.early_stop import FirstFoldResult
-from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
-from ..runs.files import Files, Stamp
-from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
-from ..runs.pacing import PaceReply
-from ..runs.planners import Planners
-from ..runs.question import Ask
-from ..runs.ratings import CaseCheck, CheckFunction, Rating
-from ..runs.region import Reach
-from ..runs.reuse import Found
-from ..runs.run import Bookmark, Failure, Outcome
-from ..runs.sandbox import Denial, Measure
-from ..runs.steps import StepIntent
-from ..runs.value import Kept
-from ..runs.worker import WorkerState
-from ..studies.plan_parts import HoldoutUses
-from ..studies.terms import RevisionRequest, StudyExtension, StudyTerms
-from ..votes.agent import Seat
-from ..votes.ballot import Choice
-from ..votes.credit import ToolCredit
-from ..votes.policy import Policy
-from ..votes.signed import Proof
-from ..votes.trust import Trust
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.catalog import Listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.proposals.steer import Steer
+from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import NewCase, QueueTerms
+from hexdag_lab.core.runs.change_summary import ChangeSummary
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.early_stop import FirstFoldResult
+from hexdag_lab.core.runs.experiment import Evaluation, Fingerprint, RebuiltStep
+from hexdag_lab.core.runs.files import Files, Stamp
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
+from hexdag_lab.core.runs.pacing import PaceReply
+from hexdag_lab.core.runs.planners import Planners
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
+from hexdag_lab.core.runs.region import Reach
+from hexdag_lab.core.runs.reuse import Found
+from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome
+from hexdag_lab.core.runs.sandbox import Denial, Measure
+from hexdag_lab.core.runs.steps import StepIntent
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.credit import ToolCredit
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.core.votes.signed import Proof
+from hexdag_lab.core.votes.trust import Trust
+
 from .case_tests.state import StoredRun
 from .steps.record import StepEntry
 from .trials.record import TrialPlan

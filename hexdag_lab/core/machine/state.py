@@ -6,30 +6,31 @@ from collections.abc import Iterator
 from fractions import Fraction
 from typing import NamedTuple
 
-from ..base.frozen import FrozenDict
-from ..base.persistent.heap import Heap
-from ..base.persistent.overlay import Overlay
-from ..base.speedups import last_answer, last_answer_to_all, wide
-from ..dag.catalog import Listed
-from ..dag.dag import Dag
-from ..dag.node import NodeSpec
-from ..proposals.proposal import Proposal, ProposalState
-from ..proposals.turn import Discussion
-from ..runs.agent_calls import Usage
-from ..runs.attempt import Spending
-from ..runs.budget import Budget, BudgetDay
-from ..runs.dry_run import DryRun
-from ..runs.files import Files
-from ..runs.question import Question
-from ..runs.rank import Ranks, ranked
-from ..runs.region import Reach
-from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
-from ..runs.value import Kept
-from ..votes.agent import Seat
-from ..votes.policies.people import deadline_of, opinion_of
-from ..votes.policies.presets import solo as _solo
-from ..votes.policy import Electorate, Policy, Verdict
-from ..votes.trust import Trust
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.heap import Heap
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all, wide
+from hexdag_lab.core.dag.catalog import Listed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.turn import Discussion
+from hexdag_lab.core.runs.agent_calls import Usage
+from hexdag_lab.core.runs.attempt import Spending
+from hexdag_lab.core.runs.budget import Budget, BudgetDay
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.rank import Ranks, ranked
+from hexdag_lab.core.runs.region import Reach
+from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policies.presets import solo as _solo
+from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
+from hexdag_lab.core.votes.trust import Trust
+
 from .case_tests.state import PastCaseTests
 from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ..dag.structure.levels import reached
-from ..runs.run import NodeRecord
-from ..runs.value import Kept
+from hexdag_lab.core.dag.structure.levels import reached
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.value import Kept
+
 from . import effects as ef
 from . import events as ev
 from .evolve import evolve

@@ -6,11 +6,12 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ..base.errors import Refused
-from ..base.field_types import brief, encodable
-from ..base.secrets import HIDDEN, masked_text
-from ..base.wording import shortened
-from ..runs.steps import MAX_ARGUMENTS
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.field_types import brief, encodable
+from hexdag_lab.core.base.secrets import HIDDEN, masked_text
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.steps import MAX_ARGUMENTS
+
 from .tool_call import ProposedCall
 
 MAX_FAULT = 200  #: characters, because a fault quotes the value

@@ -7,27 +7,28 @@ from enum import StrEnum
 from fractions import Fraction
 from typing import NamedTuple
 
-from ..base.canon import hash_of
-from ..base.codec import enum, record
-from ..base.safe_text import safe_line
-from ..base.wording import counted
-from ..dag.cells import CELLS
-from ..dag.changeset import Changeset
-from ..dag.conflict import Conflict
-from ..dag.regions import tidying_in
-from ..evidence.evidence import Evidence
-from ..evidence.fix_summary import FixSummary
-from ..evidence.proposed_parts import ProposedPart, proposed_parts
-from ..runs.budget import Budget
-from ..runs.correction import Correction
-from ..runs.experiment import Evaluation
-from ..studies.terms import THE_STUDY, StudyExtension, StudyTerms
-from ..votes.advice import Advice, Reviewer
-from ..votes.agent import EXECUTOR
-from ..votes.ballot import Ballot, Choice
-from ..votes.policies.people import opinion_of
-from ..votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
-from ..votes.signed import Proof
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.codec import enum, record
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.regions import tidying_in
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.evidence.proposed_parts import ProposedPart, proposed_parts
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.correction import Correction
+from hexdag_lab.core.runs.experiment import Evaluation
+from hexdag_lab.core.studies.terms import THE_STUDY, StudyExtension, StudyTerms
+from hexdag_lab.core.votes.advice import Advice, Reviewer
+from hexdag_lab.core.votes.agent import EXECUTOR
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
+from hexdag_lab.core.votes.signed import Proof
+
 from .steer import Steer
 from .subjects import BudgetIncrease, CallSubject, GraphChange, Steering, Subject
 from .subjects import kind_of as kind_of

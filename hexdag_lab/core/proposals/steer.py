@@ -5,8 +5,8 @@ They destroy work in progress or let code run, so they are voted on and journale
 
 from __future__ import annotations
 
-from ..base.codec import record
-from ..studies.terms import StudyExtension, StudyTerms
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 
 GRACE = 10.0  #: seconds that a node gets to reach its next safe point
 

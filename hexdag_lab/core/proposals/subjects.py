@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..base.wording import listed, natural
-from ..dag.changeset import Changeset
-from ..evidence.fix_summary import FixSummary
-from ..studies.terms import StudyExtension, StudyTerms
+from hexdag_lab.core.base.wording import listed, natural
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
+
 from .steer import End, Move, Steer
 from .tool_call import ProposedCall
 

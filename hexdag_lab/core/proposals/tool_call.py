@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ..base.codec import record
-from ..base.errors import Refused
-from ..runs.steps import call_text
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.runs.steps import call_text
 
 
 @record

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.frozen import FrozenDict
+
 from .proposal import Request
 
 MAX_REVISIONS = 3  #: of one proposal

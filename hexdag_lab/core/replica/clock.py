@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from ..base.codec import namedtuple
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.codec import namedtuple
+from hexdag_lab.core.base.frozen import FrozenDict
 
 
 class Dot(NamedTuple):

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ..base.errors import DagError
-from ..dag.node import NodeSpec
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.node import NodeSpec
+
 from .clock import Dot
 from .draft import frozen
 from .replica import Replica, Write

@@ -13,12 +13,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ..base.errors import DagError, FrozenNode
-from ..base.frozen import FrozenDict
-from ..dag.changeset import Changeset, EdgeChange, NodeChange
-from ..dag.dag import Dag
-from ..dag.node import NodeSpec
-from ..dag.structure.entry import Edge
+from hexdag_lab.core.base.errors import DagError, FrozenNode
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset, EdgeChange, NodeChange
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.entry import Edge
+
 from .clock import Dot
 from .replica import Replica, Write
 from .view import EMPTY, edge_key, edge_of, moved, named, pinned

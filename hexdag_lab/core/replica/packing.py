@@ -11,14 +11,15 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..base.codec import decode, encode
-from ..base.errors import HexdagError, SchemaError
-from ..base.frozen import FrozenDict
-from ..base.limits import MOST_FILE
-from ..base.persistent.overlay import Overlay
-from ..dag.node import NodeSpec
-from ..dag.options import check_name
-from ..dag.wiring import Wire
+from hexdag_lab.core.base.codec import decode, encode
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.limits import MOST_FILE
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.options import check_name
+from hexdag_lab.core.dag.wiring import Wire
+
 from .clock import NOTHING, Clock, Dot
 from .replica import Replica, Slot, Write
 from .view import edge_of

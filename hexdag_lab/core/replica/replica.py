@@ -23,11 +23,12 @@ from collections.abc import Container, Iterable, Mapping
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from ..base.canon import digest, hash_of
-from ..base.codec import signable
-from ..base.errors import SchemaError
-from ..base.frozen import FrozenDict
-from ..base.persistent.overlay import Overlay
+from hexdag_lab.core.base.canon import digest, hash_of
+from hexdag_lab.core.base.codec import signable
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+
 from .clock import NOTHING, Clock, Dot, covers
 
 MAX_WAITING = 10_000  #: writes that wait for earlier ones

@@ -16,16 +16,17 @@ from collections.abc import Container, Iterable, Mapping
 from itertools import pairwise
 from typing import NamedTuple
 
-from ..base.canon import digest
-from ..base.codec import record, signable
-from ..base.errors import DagError, TypeMismatch, UnboundParameter
-from ..base.persistent.merkle import MerkleMap
-from ..dag.changeset import Changeset, EdgeChange, NodeChange
-from ..dag.dag import Dag
-from ..dag.node import NodeSpec
-from ..dag.structure.entry import Edge
-from ..dag.structure.levels import raise_levels
-from ..dag.wiring import MANY, Wire, check_models, check_wires
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.base.codec import record, signable
+from hexdag_lab.core.base.errors import DagError, TypeMismatch, UnboundParameter
+from hexdag_lab.core.base.persistent.merkle import MerkleMap
+from hexdag_lab.core.dag.changeset import Changeset, EdgeChange, NodeChange
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.entry import Edge
+from hexdag_lab.core.dag.structure.levels import raise_levels
+from hexdag_lab.core.dag.wiring import MANY, Wire, check_models, check_wires
+
 from .clock import Dot
 from .replica import Replica, Slot, Write
 

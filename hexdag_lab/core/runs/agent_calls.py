@@ -10,9 +10,10 @@ from enum import StrEnum
 from fractions import Fraction
 from typing import Any
 
-from ..base.codec import enum, record
-from ..base.errors import SchemaError
-from ..base.wording import counted
+from hexdag_lab.core.base.codec import enum, record
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import counted
+
 from .model_calls import CallText
 
 MAX_RECENT = 20  #: the latest calls of an agent that a run's state keeps

@@ -5,9 +5,10 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from ..base.canon import hash_of
-from ..base.speedups import wide
-from ..dag.changeset import Changeset
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.speedups import wide
+from hexdag_lab.core.dag.changeset import Changeset
+
 from .dry_run import DryRun
 from .files import Site
 from .items import Each

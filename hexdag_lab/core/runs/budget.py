@@ -7,9 +7,9 @@ from fractions import Fraction
 from math import isfinite
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.errors import SchemaError
-from ..base.wording import counted, dollars
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import counted, dollars
 
 DAY = 86_400  #: seconds; unix time has no leap seconds
 OVER_BUDGET = "OverBudget"  #: the kind of failure of an item that would cost more than `Budget.item`

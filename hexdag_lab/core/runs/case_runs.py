@@ -5,8 +5,9 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Literal
 
-from ..base.codec import named_fields, record
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.codec import named_fields, record
+from hexdag_lab.core.base.frozen import FrozenDict
+
 from .action_diff import ActionCall
 
 CaseSide = Literal["current", "proposed"]

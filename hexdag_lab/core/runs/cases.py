@@ -9,10 +9,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.frozen import FrozenDict
-from ..base.speedups import wide
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.speedups import wide
+
 from .budget import Budget
 from .failure import Failure
 from .shards import MAX_LOSSES

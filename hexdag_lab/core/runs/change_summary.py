@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 
-from ..base.codec import record, signable
-from ..base.errors import Refused
-from ..base.limits import MOST_REASON
-from ..base.wording import listed
+from hexdag_lab.core.base.codec import record, signable
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.limits import MOST_REASON
+from hexdag_lab.core.base.wording import listed
 
 MAX_NAMES_LENGTH = 40  #: characters of the features' names, so that they can share a title with another change
 

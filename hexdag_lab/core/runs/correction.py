@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
 
 
 @record

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
-from ..base.codec import record
-from ..base.errors import SchemaError
-from ..base.field_types import brief
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
 
 _HOST = re.compile(r"(?:https?://)?(?P<host>(?:[\w.-]+|\[[0-9a-f:]+\])(?::\d{1,5})?)/?")
 _DEFAULT_PORTS = {"http": 80, "https": 443}

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
+
 from .value import Kept
 
 StopCause = Literal["lost", "time"]

@@ -21,8 +21,9 @@ from math import exp, log, sqrt
 from statistics import NormalDist
 from typing import NamedTuple
 
-from ..dag.dag import Dag
-from ..dag.node import NodeSpec
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+
 from .plan import RecordOf
 from .run import SETTLED, NodeRecord, NodeState
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..dag.changeset import Changeset
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+
 from .change_summary import ChangeSummary
 from .early_stop import EarlyStop
 from .files import Files

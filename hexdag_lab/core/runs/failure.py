@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import field
 
-from ..base.codec import record
-from ..base.safe_text import safe
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.safe_text import safe
+
 from .value import Kept
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
 
 StampKind = Literal["file", "database", "listing", "matches", "tree", "trees"]
 """What a stamp covers: the content of a file; that of an SQLite file with its log; the names in a folder; the names

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ..base.frozen import FrozenDict
-from ..dag.changeset import Changeset
-from ..dag.dag import Dag, Entry
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag, Entry
+
 from .value import Kept
 
 

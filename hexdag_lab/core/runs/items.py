@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any, Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.field_types import brief, check_nested
-from ..base.frozen import FrozenDict
-from ..base.safe_text import safe_line
-from ..base.wording import dots_more, shortened
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import brief, check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dots_more, shortened
+
 from .pacing import NodePace
 from .shards import ShardRole
 from .value import Kept

@@ -11,12 +11,13 @@ from collections.abc import Collection, Hashable, Iterable, Mapping
 from math import isnan
 from typing import NamedTuple
 
-from ..base.field_types import Direction as Direction
-from ..base.frozen import FrozenDict
-from ..base.speedups import last_answer
-from ..dag.code.source.text_nodes import is_text
-from ..dag.dag import Dag
-from ..dag.node import DIGEST, REPLACED, NodeSpec, part_of
+from hexdag_lab.core.base.field_types import Direction as Direction
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import DIGEST, REPLACED, NodeSpec, part_of
+
 from .result_metrics import journaled_direction
 from .run import NodeRecord
 

@@ -11,13 +11,14 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any, Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.errors import SchemaError
-from ..base.field_types import brief, builtin, check_nested
-from ..base.frozen import FrozenDict
-from ..base.wording import counted
-from ..base.wording import dollars as dollars
-from ..dag.options import exact
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief, builtin, check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import dollars as dollars
+from hexdag_lab.core.dag.options import exact
+
 from .cases import CaseLeases, WalkerReport
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from ..base.codec import record
-from ..base.safe_text import safe_line
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.safe_text import safe_line
 
 MAX_NAMED_CONFUSIONS = 3
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.safe_text import safe_line
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.safe_text import safe_line
 
 NO_SLOT = -1  #: of a call that was sent before the pacing began
 

@@ -11,7 +11,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache
 
-from ..base.secrets import HIDDEN, has_key_or_login, is_named_secret, is_secret_name
+from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, is_named_secret, is_secret_name
+
 from .attempt import Task
 from .settings import AssignedSetting, without_secret
 from .surroundings import Surroundings

@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from ..dag.changeset import Changeset, Handling
-from ..dag.dag import Dag
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.dag import Dag
+
 from .run import PASSED, SETTLED, NodeRecord, NodeState, is_set_by_hand
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..dag.dag import Dag
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.dag import Dag
 
 
 @record

@@ -9,9 +9,9 @@ import json
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ..base.codec import record
-from ..base.limits import MOST_ANSWER
-from ..base.wording import shortened
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.limits import MOST_ANSWER
+from hexdag_lab.core.base.wording import shortened
 
 MOST_FAULTS = 5  #: that a refusal names
 #: The options of a question about an action.

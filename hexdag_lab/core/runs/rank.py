@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from heapq import heapify, heappop, heappush
 
-from ..base.persistent.overlay import Overlay
-from ..dag.dag import Dag
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.dag import Dag
 
 Ranks = Overlay[int]
 

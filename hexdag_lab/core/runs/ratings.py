@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.persistent.overlay import Overlay
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.persistent.overlay import Overlay
 
 ACTIONS = "actions"  #: the parameter of a test that gets the actions of a case
 UNTESTED, PASSED, FAILED, NOT_CHECKED, POSTPONED = b" +-?~"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
 
 LABEL = "region:"  #: prefix of the capability that names the region for a node
 DAY, HOUR, MINUTE = 86_400, 3_600, 60  #: seconds

@@ -11,7 +11,8 @@ from functools import lru_cache
 from numbers import Real
 from typing import Any, cast, get_args
 
-from ..base.field_types import DirectedNumber, Direction, encodable
+from hexdag_lab.core.base.field_types import DirectedNumber, Direction, encodable
+
 from .run import NodeRecord
 
 VALUE = "value"  #: the name of the metric that a plain number is

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ..base.canon import hash_of
-from ..base.codec import namedtuple
-from ..dag.keys import KeyedInput, action_key, spec_key
-from ..dag.node import NodeSpec
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.codec import namedtuple
+from hexdag_lab.core.dag.keys import KeyedInput, action_key, spec_key
+from hexdag_lab.core.dag.node import NodeSpec
+
 from .files import Files
 from .value import Kept
 

@@ -6,10 +6,11 @@ from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
-from ..base.codec import enum, record
-from ..base.frozen import FrozenDict
-from ..base.secrets import is_secret_name
-from ..base.speedups import wide
+from hexdag_lab.core.base.codec import enum, record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.base.speedups import wide
+
 from .failure import Failure as Failure
 from .files import Files
 from .items import NO_ITEMS, ItemChoice, ItemRecord

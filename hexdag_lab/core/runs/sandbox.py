@@ -9,11 +9,12 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple, Protocol
 
-from ..base.codec import record
-from ..base.errors import SchemaError
-from ..base.field_types import brief, builtin
-from ..base.frozen import FrozenDict
-from ..base.wording import first_few, size
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief, builtin
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import first_few, size
+
 from .early_stop import FirstFoldRule
 from .metrics import Direction
 from .planners import PlannerPast

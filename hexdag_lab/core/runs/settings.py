@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..base.secrets import HIDDEN
+from hexdag_lab.core.base.secrets import HIDDEN
 
 PathStep = str | tuple[str | int]
 """The name of an attribute, or a key in a tuple of its own."""

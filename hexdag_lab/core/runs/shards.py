@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.frozen import FrozenDict
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+
 from .value import Kept
 
 MAX_ASKING = 100  #: items of a map; then no further one starts

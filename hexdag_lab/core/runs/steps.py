@@ -14,11 +14,12 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Any, Literal, NamedTuple
 
-from ..base.codec import record
-from ..base.field_types import check_nested
-from ..base.frozen import FrozenDict
-from ..base.safe_text import safe_line
-from ..base.wording import shortened
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+
 from .correction import Correction
 from .question import Ask, Question
 from .value import Kept

@@ -9,8 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
 
-from ..base.codec import record
-from ..base.wording import first_few
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.wording import first_few
+
 from .settings import AssignedSetting, SettingPlace
 
 MOST_NAMES = 5  #: that one sentence lists

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ..base.codec import decode, encode, register
+from hexdag_lab.core.base.codec import decode, encode, register
 
 DATA_CODECS = ("json", "json+zlib", "plain")  #: reading these runs no code, so they need no signature
 

@@ -7,7 +7,7 @@ from enum import StrEnum
 from math import ceil
 from typing import Any
 
-from ..base.codec import enum, record
+from hexdag_lab.core.base.codec import enum, record
 
 #: The node of a file's run whose parameter `needed` has the bytes that a worker needs for that run.
 WORKER_MEMORY = "worker_memory"

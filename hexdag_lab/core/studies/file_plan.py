@@ -7,15 +7,16 @@ from dataclasses import asdict, replace
 from math import ceil
 from typing import TYPE_CHECKING, Any, Literal
 
-from ..base.codec import record
-from ..base.flat_records import parts_by_old_name, store_flat
-from ..base.wording import counted, dollars, listed, span
-from ..dag.cells import place
-from ..evidence.caveat import Caveat, as_caveats, as_findings
-from ..evidence.digits import rounded_as_printed
-from ..evidence.finding import Finding, Option, Reader, not_run, sentences, spell_options
-from ..runs.metrics import Direction, better
-from ..runs.model_errors import ModelErrors
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.flat_records import parts_by_old_name, store_flat
+from hexdag_lab.core.base.wording import counted, dollars, listed, span
+from hexdag_lab.core.dag.cells import place
+from hexdag_lab.core.evidence.caveat import Caveat, as_caveats, as_findings
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, Option, Reader, not_run, sentences, spell_options
+from hexdag_lab.core.runs.metrics import Direction, better
+from hexdag_lab.core.runs.model_errors import ModelErrors
+
 from .plan_parts import (
     CellNames,
     CodeContext,

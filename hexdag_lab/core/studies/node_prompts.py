@@ -6,16 +6,17 @@ import ast
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ..base.canon import canonical, digest
-from ..base.safe_text import python_lines
-from ..base.secrets import HIDDEN, masked_text
-from ..dag.code.display.exported_clients import is_client, runnable_text
-from ..dag.code.proposed_text.changes import text_params
-from ..dag.code.secrets import masked_code
-from ..dag.code.source.definitions import Definition
-from ..dag.code.source.text_nodes import full_source, is_text, own_params
-from ..dag.code.syntax import body_of
-from ..dag.node import REPLACED, SOURCE, NodeSpec
+from hexdag_lab.core.base.canon import canonical, digest
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.base.secrets import HIDDEN, masked_text
+from hexdag_lab.core.dag.code.display.exported_clients import is_client, runnable_text
+from hexdag_lab.core.dag.code.proposed_text.changes import text_params
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_params
+from hexdag_lab.core.dag.code.syntax import body_of
+from hexdag_lab.core.dag.node import REPLACED, SOURCE, NodeSpec
+
 from .prompt_literals import StringLiteral, literals_in, with_template
 from .prompt_search import is_sentence
 from .prompt_template import MARK, PromptTemplate

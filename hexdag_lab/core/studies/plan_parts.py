@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import field
 from typing import Literal
 
-from ..base.codec import STORED_AS, record
-from ..dag.cells import Prompts
-from ..evidence.caveat import Caveat, caveats_of
-from ..evidence.digits import rounded_change
-from ..evidence.row_changes import CostOfPass
-from ..runs.files import Files
+from hexdag_lab.core.base.codec import STORED_AS, record
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.evidence.caveat import Caveat, caveats_of
+from hexdag_lab.core.evidence.digits import rounded_change
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.runs.files import Files
+
 from .prompt_template import TemplateStyle
 
 CopyKind = Literal["overlay", "files", "none"]

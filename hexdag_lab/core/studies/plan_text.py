@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable
 from textwrap import fill
 
-from ..base.safe_text import safe_line
-from ..evidence.finding import Finding, Reader, worst_first
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, Reader, worst_first
 
 WIDTH, HEADING_WIDTH = 80, 12  #: of a printed plan
 #: A line is not broken within a place or an option, which people search for and copy.

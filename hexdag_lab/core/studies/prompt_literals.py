@@ -9,9 +9,10 @@ from collections.abc import Iterable, Iterator
 from itertools import accumulate
 from typing import NamedTuple
 
-from ..dag.cells import statements_of
-from ..dag.code.syntax import lines_of, parsed
-from ..dag.regions import RegionKey
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.syntax import lines_of, parsed
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .prompt_template import MARK, PromptTemplate, TemplateStyle, spell_field, style_of
 
 _JSON_STRING = re.compile(r'"(?:[^"\\]|\\.)*"(\s*:)?')

@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
-from ..base.errors import Refused
-from ..base.wording import listed, shortened
-from ..dag.regions import RegionKey
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .plan_parts import PromptText
 from .prompt_literals import StringLiteral, literals_in, without_texts
 from .prompt_template import PromptTemplate

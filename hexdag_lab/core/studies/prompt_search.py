@@ -7,7 +7,8 @@ from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ..dag.regions import RegionTexts
+from hexdag_lab.core.dag.regions import RegionTexts
+
 from .plan_parts import PromptText
 from .prompt_literals import literals_in
 from .prompt_template import PromptTemplate, flattened

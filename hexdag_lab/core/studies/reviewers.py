@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from ..base.wording import listed, span
-from ..dag.code_review import CodeChange, dead_options, new_uses_of_row_order
-from ..evidence.digits import rounded_interval
-from ..evidence.evidence import Evidence
-from ..evidence.finding import Finding
-from ..votes.advice import Reviewer
-from ..votes.ballot import Ballot, Choice
+from hexdag_lab.core.base.wording import listed, span
+from hexdag_lab.core.dag.code_review import CodeChange, dead_options, new_uses_of_row_order
+from hexdag_lab.core.evidence.digits import rounded_interval
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.votes.advice import Reviewer
+from hexdag_lab.core.votes.ballot import Ballot, Choice
 
 MAX_NAMED = 3  #: columns or options in one reason
 MIN_ERROR_LEFT = 0.02  #: of the baseline's; new columns that leave less have most likely rebuilt the label

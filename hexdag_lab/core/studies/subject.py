@@ -7,13 +7,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar, NamedTuple, Protocol
 
-from ..base.wording import listed
-from ..dag.cells import CELLS, CHECKS, LOOK, Prompts
-from ..dag.changeset import Changeset
-from ..dag.code_review import libraries_in
-from ..dag.dag import Dag
-from ..dag.regions import changed_regions, edited_regions, failing_place, region_name, regions_in
-from ..evidence.style import SubjectKind
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS, CHECKS, LOOK, Prompts
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code_review import libraries_in
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.regions import changed_regions, edited_regions, failing_place, region_name, regions_in
+from hexdag_lab.core.evidence.style import SubjectKind
+
 from .file_plan import FilePlan
 from .plan_parts import HoldoutUses
 

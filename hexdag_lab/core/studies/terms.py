@@ -5,21 +5,22 @@ from __future__ import annotations
 from dataclasses import field, replace
 from fractions import Fraction
 
-from ..base.codec import STORED_AS, record
-from ..base.frozen import FrozenDict
-from ..base.wording import counted, listed, span
-from ..dag.cells import Prompts
-from ..evidence.caveat import Caveat, as_caveats, as_findings, caveats_of
-from ..evidence.digits import rounded
-from ..evidence.finding import Finding, Reader, caution, sentences, worst_first
-from ..evidence.row_changes import CostOfPass
-from ..evidence.study_note import StudyNote as StudyNote  # stores and programs name it here
-from ..runs.experiment import Fingerprint
-from ..runs.metrics import Direction, better
-from ..runs.model_calls import ModelRoute, dollars
-from ..runs.sandbox import UNCONFINED, Measure, Sandbox
-from ..runs.value import Kept
-from ..votes.advice import Reviewer
+from hexdag_lab.core.base.codec import STORED_AS, record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import counted, listed, span
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.evidence.caveat import Caveat, as_caveats, as_findings, caveats_of
+from hexdag_lab.core.evidence.digits import rounded
+from hexdag_lab.core.evidence.finding import Finding, Reader, caution, sentences, worst_first
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.evidence.study_note import StudyNote as StudyNote  # stores and programs name it here
+from hexdag_lab.core.runs.experiment import Fingerprint
+from hexdag_lab.core.runs.metrics import Direction, better
+from hexdag_lab.core.runs.model_calls import ModelRoute, dollars
+from hexdag_lab.core.runs.sandbox import UNCONFINED, Measure, Sandbox
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.advice import Reviewer
+
 from .file_plan import FilePlan
 from .subject import FileSubject, GraphSubject, Subject
 

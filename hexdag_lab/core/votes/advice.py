@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
+
 from .agent import Seat
 from .ballot import Choice
 

@@ -9,9 +9,10 @@ from fractions import Fraction
 from math import isfinite
 from typing import Any, Literal
 
-from ..base.codec import enum, record
-from ..base.limits import MOST_PROPOSALS, MOST_PROPOSED
-from ..dag.options import exact
+from hexdag_lab.core.base.codec import enum, record
+from hexdag_lab.core.base.limits import MOST_PROPOSALS, MOST_PROPOSED
+from hexdag_lab.core.dag.options import exact
+
 from .ballot import Choice
 
 

@@ -9,8 +9,9 @@ from fractions import Fraction
 from math import inf
 from typing import TYPE_CHECKING, Literal
 
-from ..base.codec import enum, record
-from ..base.safe_text import safe_line
+from hexdag_lab.core.base.codec import enum, record
+from hexdag_lab.core.base.safe_text import safe_line
+
 from .signed import Proof
 
 

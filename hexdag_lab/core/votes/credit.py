@@ -11,9 +11,10 @@ from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..base.safe_text import safe_line
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+
 from .trust import scaled_log
 
 SCALE = 10**9  #: credit is a whole number, so that it is the same on every platform

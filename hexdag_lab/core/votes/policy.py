@@ -19,7 +19,8 @@ from fractions import Fraction
 from math import inf
 from typing import Literal, NamedTuple
 
-from ..base.codec import record
+from hexdag_lab.core.base.codec import record
+
 from .agent import Seat
 from .ballot import Ballot, plain_word
 from .trust import Earned

@@ -22,8 +22,8 @@ from typing import Any
 
 import rfc8785
 
-from ..base.codec import record
-from ..base.errors import SchemaError
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import SchemaError
 
 LIFETIME = 3600  #: seconds until a signature expires, by default
 BALLOT = "hexdag-lab ballot 1"

@@ -24,10 +24,11 @@ from itertools import combinations
 from math import isqrt
 from typing import NamedTuple
 
-from ..base.codec import record
-from ..base.frozen import FrozenDict
-from ..base.safe_text import safe_line
-from ..base.wording import counted
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+
 from .agent import Seat
 from .ballot import Ballot, Choice
 

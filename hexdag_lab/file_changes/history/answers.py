@@ -7,11 +7,12 @@ import time
 from collections.abc import Iterable
 from contextlib import nullcontext
 
-from ...core.base.errors import HexdagError
-from ...core.evidence.file_history import ColumnAnswered
-from ...core.machine.state import RunState
-from ...lab.connection.connection import Connection
-from ...lab.source_check import plan_of, present_path
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.evidence.file_history import ColumnAnswered
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.source_check import plan_of, present_path
+
 from .log import HistoryLog
 
 _log = logging.getLogger(__name__)

@@ -9,11 +9,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.dag.cells import CELLS
-from ...core.dag.regions import changed_regions
-from ...core.evidence.file_history import VersionOrigin
-from ...core.machine.state import RunState, Version
-from ...lab.pull.commit_subject import authors_of
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import changed_regions
+from hexdag_lab.core.evidence.file_history import VersionOrigin
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.lab.pull.commit_subject import authors_of
+
 from .code import FileCode, changed_settings, code_lines, is_prose
 from .log import HistoryLog
 from .old_runs import state_of
@@ -61,7 +62,7 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
 
 
 def _versions_to_pull(state: RunState) -> Sequence[Version]:
-    from ...lab.pull.pull import versions_to_pull  # libcst is slow to load
+    from hexdag_lab.lab.pull.pull import versions_to_pull  # libcst is slow to load
 
     return versions_to_pull(state)
 

@@ -8,10 +8,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.dag.cells import Prompts
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of, tree_bytes
-from ...lab.source_check import begins_with
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of, tree_bytes
+from hexdag_lab.lab.source_check import begins_with
+
 from .own_calls import sort_cells
 from .settings import UNKNOWN, FileSettings, changed_between, read_by_only_one
 

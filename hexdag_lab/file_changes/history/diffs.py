@@ -7,9 +7,10 @@ import re
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 
-from ...core.base.safe_text import python_lines
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.syntax import lines_of
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import lines_of
+
 from .code import FileCode, keys_by_cell, settings_texts
 from .own_calls import sort_cells
 

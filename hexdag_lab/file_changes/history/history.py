@@ -9,12 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, overload
 
-from ...core.base import screens
-from ...core.base.errors import Refused, StoreUnavailable
-from ...core.base.frozen import FrozenDict
-from ...core.base.wording import counted
-from ...core.evidence.file_check import FileCheck, finite
-from ...core.evidence.file_history import (
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import Refused, StoreUnavailable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.evidence.file_check import FileCheck, finite
+from hexdag_lab.core.evidence.file_history import (
     AnswersRecorded,
     ColumnAnswered,
     FileVersionAccepted,
@@ -24,10 +24,11 @@ from ...core.evidence.file_history import (
     RecordedScore,
     VersionOrigin,
 )
-from ...core.evidence.finding import first_mistake
-from ...core.studies.plan_parts import HoldoutUses
-from ...lab.kernel import in_kernel, public_names
-from ...lab.tracebacks import short_refusals
+from hexdag_lab.core.evidence.finding import first_mistake
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.lab.kernel import in_kernel, public_names
+from hexdag_lab.lab.tracebacks import short_refusals
+
 from .code import FileCode
 from .log import HistoryLog
 from .recording import record_code, record_score

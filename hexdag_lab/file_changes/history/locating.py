@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.base.errors import HexdagError
-from ...lab.pull.changed_cells import read_cells
-from ...runtime.journal.file_journal import HistoryEntry, present_path
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.runtime.journal.file_journal import HistoryEntry, present_path
+
 from .code import FileCode, statement_keys
 
 MIN_SHARED = 0.6  #: of their statements, for a new file to be one that is gone; git takes half of the bytes

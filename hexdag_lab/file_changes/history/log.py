@@ -9,9 +9,9 @@ from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
 
-from ...core.base.errors import SchemaError
-from ...core.base.serial import dumps, loads
-from ...core.evidence.file_history import (
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.evidence.file_history import (
     AnswersRecorded,
     ColumnAnswered,
     FileBytesSaved,
@@ -23,9 +23,17 @@ from ...core.evidence.file_history import (
     HistoryEvent,
     StoredCode,
 )
-from ...lab.connection.connection import Connection
-from ...ports import Row
-from ...runtime.journal.file_journal import HistoryEntry, HistoryHead, append_rows, read_index, read_rows, write_index
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.ports import Row
+from hexdag_lab.runtime.journal.file_journal import (
+    HistoryEntry,
+    HistoryHead,
+    append_rows,
+    read_index,
+    read_rows,
+    write_index,
+)
+
 from .code import FileCode
 from .locating import entry_at, entry_of, free_id
 from .old_runs import OldVersion, old_versions

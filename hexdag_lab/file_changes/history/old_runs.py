@@ -13,17 +13,18 @@ from pathlib import Path
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, cells_in, cells_text, files_in, is_notebook
-from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
-from ...core.machine.state import RunState, Version
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import is_study, parent_of
-from ...lab.connection.connection import Connection
-from ...lab.pull.region_merge import script_versions
-from ...lab.run_index import run_rows
-from ...lab.source_check import has_same_code, plan_of, present_path
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import CELLS, cells_in, cells_text, files_in, is_notebook
+from hexdag_lab.core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.pull.region_merge import script_versions
+from hexdag_lab.lab.run_index import run_rows
+from hexdag_lab.lab.source_check import has_same_code, plan_of, present_path
+
 from .code import FileCode, is_same_version
 from .proposals import approved_change, score_of_plan
 from .reading import read_code

@@ -7,11 +7,12 @@ import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.dag.cells import Prompts, is_notebook, place
-from ...core.dag.code.syntax import assigned, attribute_chain, bound_by, string_of
-from ...lab.pull.notebook_json import cells_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import Prompts, is_notebook, place
+from hexdag_lab.core.dag.code.syntax import assigned, attribute_chain, bound_by, string_of
+from hexdag_lab.lab.pull.notebook_json import cells_of
+
 from .code import FileCode, changed_modules, changed_settings, keys_by_cell, statement_keys
 from .own_calls import sort_cells
 

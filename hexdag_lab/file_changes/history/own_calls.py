@@ -7,10 +7,17 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...core.dag.cells import statements_of
-from ...core.dag.code.own_code import THIS, package_of
-from ...core.dag.code.slicing import bound_by
-from ...core.dag.code.syntax import attribute_chain, first_line, has_no_effect, name_nodes, run_at_once, string_of
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.dag.code.slicing import bound_by
+from hexdag_lab.core.dag.code.syntax import (
+    attribute_chain,
+    first_line,
+    has_no_effect,
+    name_nodes,
+    run_at_once,
+    string_of,
+)
 
 ENTRY_POINTS = frozenset({"Lab", "check", "history", "improve"})  #: calls that are skipped while a file runs
 _OUR_MAGIC = re.compile(

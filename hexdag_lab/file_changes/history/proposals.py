@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.file_check import finite
-from ...core.evidence.file_history import RecordedScore
-from ...core.evidence.finding import first_mistake
-from ...core.machine.state import RunState, Version
-from ...core.studies.file_plan import FilePlan
-from ...lab.pull.commit_subject import authors_of, title_of_versions
-from ...lab.source_check import plan_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.file_check import finite
+from hexdag_lab.core.evidence.file_history import RecordedScore
+from hexdag_lab.core.evidence.finding import first_mistake
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.lab.pull.commit_subject import authors_of, title_of_versions
+from hexdag_lab.lab.source_check import plan_of
 
 
 class ApprovedChange(NamedTuple):

@@ -8,16 +8,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
-from ...core.base.errors import HexdagError
-from ...core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in, has_regions
-from ...core.evidence.file_history import AnswersRecorded, RecordedScore
-from ...core.machine.state import RunState
-from ...core.studies.prompt_literals import is_code
-from ...lab.connection.connection import Connection
-from ...lab.pull import pull as files
-from ...lab.pull.changed_cells import cells_that_run
-from ...lab.pull.documents import document_of
-from ...lab.source_check import changed_sources, plan_of
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in, has_regions
+from hexdag_lab.core.evidence.file_history import AnswersRecorded, RecordedScore
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.pull import pull as files
+from hexdag_lab.lab.pull.changed_cells import cells_that_run
+from hexdag_lab.lab.pull.documents import document_of
+from hexdag_lab.lab.source_check import changed_sources, plan_of
+
 from .authors import versions_missing_in
 from .code import FileCode, is_same_version
 from .log import HistoryLog

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from ...core.evidence.file_history import (
+from hexdag_lab.core.evidence.file_history import (
     FileTextUpdated,
     FileVersionRecorded,
     FileVersionScored,
@@ -13,6 +13,7 @@ from ...core.evidence.file_history import (
     RecordedScore,
     VersionOrigin,
 )
+
 from .authors import Credit, credit_for
 from .code import FileCode, is_same_version
 from .log import HistoryLog

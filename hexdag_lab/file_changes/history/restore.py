@@ -11,14 +11,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.frozen import FrozenDict
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.dag.cells import is_notebook
-from ...core.evidence.file_history import FileBytesSaved
-from ...lab.pull.changed_cells import FileEdit
-from ...lab.pull.interrupted import recover
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.file_history import FileBytesSaved
+from hexdag_lab.lab.pull.changed_cells import FileEdit
+from hexdag_lab.lab.pull.interrupted import recover
+
 from .code import FileCode, changed_settings
 from .edits import edits_to
 from .log import HistoryLog
@@ -80,7 +81,7 @@ def _spell(verb: str, number: int, command: Sequence[str]) -> str:
 
 def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells: Sequence[str] | None) -> Restored:
     """Write the code of a version, as a new one: see `FileHistory.restore`."""
-    from ...lab.pull.pull import write_edits  # libcst is slow to load
+    from hexdag_lab.lab.pull.pull import write_edits  # libcst is slow to load
 
     path = log.path
     notes = recover(path.parent)

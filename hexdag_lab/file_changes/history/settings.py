@@ -10,10 +10,10 @@ from contextlib import suppress
 from pathlib import Path, PurePath
 from typing import NamedTuple
 
-from ...core.base.secrets import is_secret_name, masked_settings
-from ...core.dag.code.secrets import masked_code
-from ...core.runs.files import Files, Site
-from ...worker.files.stamps import Disk
+from hexdag_lab.core.base.secrets import is_secret_name, masked_settings
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.worker.files.stamps import Disk
 
 MAX_SETTINGS_BYTES = 64_000
 ARGUMENTS = "$@"  #: stands for a script's arguments among the names of files

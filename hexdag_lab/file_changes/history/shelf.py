@@ -7,12 +7,13 @@ import zlib
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.serial import dumps, loads
-from ...core.evidence.file_check import FileCheck
-from ...core.evidence.file_history import StoredCode
-from ...ports import Blobs
-from ...runtime.journal.hmac_key import HmacKey
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.core.evidence.file_history import StoredCode
+from hexdag_lab.ports import Blobs
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+
 from .code import FileCode
 from .settings import UNKNOWN, FileSettings
 

@@ -8,7 +8,8 @@ from difflib import SequenceMatcher
 from itertools import groupby
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.code.syntax import lines_of
+
 from .code import is_prose, is_same_text, keys_by_cell
 from .diffs import CellPair, cells_of_hers, pair_cells
 from .own_calls import sort_cells

@@ -5,9 +5,10 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, dollars, shortened, span
-from ...core.evidence.digits import rounded_as_printed, rounded_change
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dollars, shortened, span
+from hexdag_lab.core.evidence.digits import rounded_as_printed, rounded_change
+
 from .version import FileVersion
 
 WIDTH = 80

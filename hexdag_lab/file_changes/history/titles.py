@@ -8,10 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.base.word_diff import Stretch, compare_words
-from ...core.base.wording import listed, shortened
-from ...core.dag.code.syntax import attribute_chain
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.word_diff import Stretch, compare_words
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.dag.code.syntax import attribute_chain
+
 from .code import FileCode, changed_modules, changed_settings, settings_texts
 from .diffs import head_like
 from .own_calls import sort_cells

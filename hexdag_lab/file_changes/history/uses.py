@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
 
-from ...core.machine.state import RunState
-from ...core.studies.plan_parts import HoldoutUses
-from ...lab.source_check import plan_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.lab.source_check import plan_of
+
 from .code import statement_keys
 from .log import HistoryLog
 from .old_runs import state_of

@@ -6,12 +6,13 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any
 
-from ...core.base.errors import SchemaError, StoreUnavailable
-from ...core.base.secrets import masked_text
-from ...core.evidence.figures import HoldoutVerdict
-from ...core.evidence.file_check import BaseComparison, FileCheck
-from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
-from ...core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck
+from hexdag_lab.core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+
 from .code import FileCode
 from .diffs import unified_diff
 from .settings import settings_of_release_05

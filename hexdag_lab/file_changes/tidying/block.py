@@ -7,7 +7,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
-from ...core.dag.code.syntax import Function, ImportStatement
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
+
 from .code import ParsedCode, called_name
 from .flow import FlowVariable
 from .replacement import ReplacedModel

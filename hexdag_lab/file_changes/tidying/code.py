@@ -9,11 +9,11 @@ from functools import cached_property
 from itertools import accumulate, pairwise
 from typing import Literal, NamedTuple
 
-from ...core.dag.cells import is_notebook, statements_of
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.regions import RegionKey
-from ...core.dag.text_edits import TextEdit, edited, span
-from ...core.studies.plan_parts import WholeFile
+from hexdag_lab.core.dag.cells import is_notebook, statements_of
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.regions import RegionKey
+from hexdag_lab.core.dag.text_edits import TextEdit, edited, span
+from hexdag_lab.core.studies.plan_parts import WholeFile
 
 PieceAccess = Literal["all", "imports", "none"]
 """What tidying may change in a region. "imports" includes comments, which do not run."""

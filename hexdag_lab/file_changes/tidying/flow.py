@@ -7,7 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
-from ...core.dag.code.syntax import Function, has_no_effect, root_of
+from hexdag_lab.core.dag.code.syntax import Function, has_no_effect, root_of
+
 from .classes import ModelClasses
 from .code import ParsedCode, called_name
 from .kinds import KINDS, ModelKind

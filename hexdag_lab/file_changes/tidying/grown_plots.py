@@ -6,7 +6,8 @@ import ast
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.dag.regions import RegionKey
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .code import ParsedCode, called_name
 
 #: They draw something for each column, or for each pair.

@@ -8,9 +8,10 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import accumulate
 from pathlib import PurePosixPath
 
-from ...core.dag.code.source import import_block
-from ...core.dag.code.syntax import ImportStatement, lines_of, single_imports
-from ...core.dag.text_edits import TextEdit, margin_at, span
+from hexdag_lab.core.dag.code.source import import_block
+from hexdag_lab.core.dag.code.syntax import ImportStatement, lines_of, single_imports
+from hexdag_lab.core.dag.text_edits import TextEdit, margin_at, span
+
 from .code import ParsedCode
 from .kinds import kind_of
 

@@ -11,8 +11,9 @@ from collections.abc import Iterator, Sequence
 from itertools import count
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import ImportStatement, first_line, lines_of, name_nodes
-from ...core.dag.text_edits import TextEdit, edited, margin_at, span
+from hexdag_lab.core.dag.code.syntax import ImportStatement, first_line, lines_of, name_nodes
+from hexdag_lab.core.dag.text_edits import TextEdit, edited, margin_at, span
+
 from .block import BlockStatement, CannotJoin, ModelBlock, StatementRun
 from .code import ParsedCode, PlacedEdits, apply_edits, are_allowed
 from .flow import FlowVariable, ModelFlow

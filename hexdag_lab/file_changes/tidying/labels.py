@@ -7,8 +7,9 @@ import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import root_of
-from ...core.dag.text_edits import TextEdit, span
+from hexdag_lab.core.dag.code.syntax import root_of
+from hexdag_lab.core.dag.text_edits import TextEdit, span
+
 from .code import ParsedCode, PlacedEdits, are_allowed, called_name
 from .flow import ModelSet
 from .kinds import VARIANT, Mention, kind_of

@@ -5,7 +5,8 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterator
 
-from ...core.dag.text_edits import TextEdit
+from hexdag_lab.core.dag.text_edits import TextEdit
+
 from .code import ParsedCode, PlacedEdits, called_name
 from .flow import FlowVariable, ModelFlow, ModelSet
 

@@ -9,8 +9,9 @@ from difflib import SequenceMatcher
 from functools import cached_property
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import ImportStatement
-from ...core.studies.plan_parts import WholeFile
+from hexdag_lab.core.dag.code.syntax import ImportStatement
+from hexdag_lab.core.studies.plan_parts import WholeFile
+
 from .classes import ModelClasses
 from .code import ParsedCode, PlacedEdits, apply_edits
 from .flow import ModelFlow, ModelSet

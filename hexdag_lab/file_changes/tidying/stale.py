@@ -7,10 +7,11 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.regions import RegionKey
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.regions import RegionKey
+
 from .code import ParsedCode, PlacedEdits, called_name
 from .comments import CodeComment
 from .flow import FlowVariable, ModelFlow

@@ -6,7 +6,8 @@ import ast
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ...core.dag.text_edits import TextEdit, margin_at, span
+from hexdag_lab.core.dag.text_edits import TextEdit, margin_at, span
+
 from .block import BlockStatement, CannotJoin, ModelBlock
 from .code import ParsedCode, PlacedEdits, called_name
 from .comparison import MAX_LINE_LENGTH, fills_fixed_plots

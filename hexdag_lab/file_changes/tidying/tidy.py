@@ -9,13 +9,14 @@ from dataclasses import replace
 from itertools import islice
 from typing import NamedTuple
 
-from ...core.base.codec import encode
-from ...core.dag.cells import Place, is_notebook
-from ...core.dag.code.syntax import first_line
-from ...core.dag.regions import RegionKey, RegionTexts
-from ...core.dag.tidying import Tidying
-from ...core.evidence.finding import Finding, caution
-from ...core.studies.file_plan import FilePlan
+from hexdag_lab.core.base.codec import encode
+from hexdag_lab.core.dag.cells import Place, is_notebook
+from hexdag_lab.core.dag.code.syntax import first_line
+from hexdag_lab.core.dag.regions import RegionKey, RegionTexts
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.evidence.finding import Finding, caution
+from hexdag_lab.core.studies.file_plan import FilePlan
+
 from . import stale
 from .code import ParsedCode, apply_edits, read_code
 from .comments import comments_on_arguments, rename_comments

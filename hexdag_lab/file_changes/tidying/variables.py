@@ -8,8 +8,9 @@ import re
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import Function
-from ...core.dag.text_edits import TextEdit
+from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.core.dag.text_edits import TextEdit
+
 from .code import PlacedEdits, are_allowed, called_name
 from .flow import FlowVariable
 from .replacement import ReplacedModel

@@ -9,13 +9,14 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from ...core.base.errors import HexdagError
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of
-from ...core.studies.plan_parts import WholeFile
-from ...lab.pull.changed_cells import read_cells
-from ...lab.pull.notebook_json import cells_of
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.studies.plan_parts import WholeFile
+from hexdag_lab.lab.pull.changed_cells import read_cells
+from hexdag_lab.lab.pull.notebook_json import cells_of
+
 from .kinds import ALL_KINDS, mentions
 from .stale import lines_about_models
 

@@ -19,24 +19,25 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
-from ...agents import Agent, hosts
-from ...core.base.codec import record
-from ...core.base.errors import HexdagError, NotAllowed, Refused, SchemaError
-from ...core.base.frozen import FrozenDict
-from ...core.base.serial import dumps, loads
-from ...core.base.urls import without_password
-from ...core.dag.catalog import Catalog
-from ...core.machine import messages as ms
-from ...core.votes.agent import EXECUTOR, Caps, Role, RoleName
-from ...pickling.encrypted_code import to_blob, with_key
-from ...pickling.ship import pack_value
-from ...ports import CommitRefused, Store
-from ...runtime.agents.stored_catalog import unpack_catalog
-from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import HmacKey, make_secret, secret_of
-from ..connection.connection import Connection
-from ..connection.paths import home_of
-from ..run_index import checked_id, run_rows
+from hexdag_lab.agents import Agent, hosts
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.base.urls import without_password
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.votes.agent import EXECUTOR, Caps, Role, RoleName
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.paths import home_of
+from hexdag_lab.lab.run_index import checked_id, run_rows
+from hexdag_lab.pickling.encrypted_code import to_blob, with_key
+from hexdag_lab.pickling.ship import pack_value
+from hexdag_lab.ports import CommitRefused, Store
+from hexdag_lab.runtime.agents.stored_catalog import unpack_catalog
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey, make_secret, secret_of
+
 from .seats import seat_of
 
 LIMITS = Caps(proposals=100, nodes=20, depth=10)  #: of an agent that is invited without others

@@ -8,20 +8,20 @@ from functools import partial
 from tokenize import TokenError
 from typing import Any
 
-from ...agents import Agent, HumanAgent
-from ...agents.agent import node_names
-from ...core.base.canon import hash_of
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import encodable
-from ...core.base.secrets import masked_text
-from ...core.base.wording import shortened
-from ...core.votes.agent import EXECUTOR, Role, Seat, weight_of
-from ...core.votes.ballot import Choice
-from ...runtime.agents.agent_runner import Functions
-from ...runtime.artifacts.shipping import Shipping
-from ...runtime.journal.agent_keys import Keys
-from ..connection.connection import Connection
-from ..kernel import keep_app_globals
+from hexdag_lab.agents import Agent, HumanAgent
+from hexdag_lab.agents.agent import node_names
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat, weight_of
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.kernel import keep_app_globals
+from hexdag_lab.runtime.agents.agent_runner import Functions
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal.agent_keys import Keys
 
 MAX_GOAL = 200  #: characters; each proposal's electorate repeats the seats
 

@@ -15,15 +15,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from ...blobs import FileBlobs, blobs_of
-from ...core.base.errors import HexdagError, NotAllowed, Refused, StoreUnavailable
-from ...ports import Blobs, Store, StoreAway
-from ...runtime.journal import store_schema
-from ...runtime.journal.blob_collection import names_in
-from ...runtime.journal.hmac_key import HmacKey
-from ...runtime.journal.journal import Journal
-from ...runtime.leader.leader_lease import led
-from ...runtime.process_ids import owner_id
+from hexdag_lab.blobs import FileBlobs, blobs_of
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, StoreUnavailable
+from hexdag_lab.ports import Blobs, Store, StoreAway
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.blob_collection import names_in
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.leader.leader_lease import led
+from hexdag_lab.runtime.process_ids import owner_id
+
 from .blob_users import BlobUser, file_id, forget, register, sqlite_path, user_of
 from .paths import ignore_keys
 

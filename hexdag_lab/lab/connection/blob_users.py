@@ -14,10 +14,10 @@ import socket
 from pathlib import Path
 from typing import NamedTuple
 
-from ...blobs import FileBlobs
-from ...core.base.errors import StoreUnavailable
-from ...ports import Blobs, CommitRefused, ListedBlobs, Store
-from ...runtime.journal import store_schema
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.ports import Blobs, CommitRefused, ListedBlobs, Store
+from hexdag_lab.runtime.journal import store_schema
 
 
 class BlobUser(NamedTuple):

@@ -6,14 +6,14 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, Protocol
 
-from ...core.machine.messages import Message
-from ...core.runs.region import Region
-from ...core.runs.value import Kept
-from ...core.runs.worker import Worker
-from ...runtime.agents.agent_runner import AgentRunner, Functions
-from ...runtime.artifacts.results import Tell
-from ...runtime.journal.store_schema import LeaderRequest
-from ...runtime.publish.feed import Feed
+from hexdag_lab.core.machine.messages import Message
+from hexdag_lab.core.runs.region import Region
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Functions
+from hexdag_lab.runtime.artifacts.results import Tell
+from hexdag_lab.runtime.journal.store_schema import LeaderRequest
+from hexdag_lab.runtime.publish.feed import Feed
 
 
 class LabClient(Protocol):

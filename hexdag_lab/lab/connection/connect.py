@@ -15,25 +15,26 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, LabInUse, Refused, StoreUnavailable
-from ...core.machine.decide import decide
-from ...core.machine.effects import Reply
-from ...core.machine.messages import DECISIONS, Message
-from ...core.machine.state import RunState
-from ...core.runs.files import Site
-from ...core.studies.terms import parent_of
-from ...ports import Blobs, Store
-from ...runtime.artifacts.shipping import Shipping
-from ...runtime.follower import Remote
-from ...runtime.journal import store_schema
-from ...runtime.journal.agent_keys import Keys
-from ...runtime.journal.hmac_key import HmacKey
-from ...runtime.leader.controller import Controller
-from ...runtime.leader.leader_lease import led
-from ...runtime.pools import pool_of
-from ...runtime.stores import owner_id, store_of
-from ...runtime.stores.sqlite_file import NETWORK_FIX, network_problem
-from ...runtime.temporary_folders import remove_abandoned
+from hexdag_lab.core.base.errors import HexdagError, LabInUse, Refused, StoreUnavailable
+from hexdag_lab.core.machine.decide import decide
+from hexdag_lab.core.machine.effects import Reply
+from hexdag_lab.core.machine.messages import DECISIONS, Message
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Blobs, Store
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.follower import Remote
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.agent_keys import Keys
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.leader.controller import Controller
+from hexdag_lab.runtime.leader.leader_lease import led
+from hexdag_lab.runtime.pools import pool_of
+from hexdag_lab.runtime.stores import owner_id, store_of
+from hexdag_lab.runtime.stores.sqlite_file import NETWORK_FIX, network_problem
+from hexdag_lab.runtime.temporary_folders import remove_abandoned
+
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
 from .launch import Launch

@@ -15,34 +15,35 @@ from contextlib import ExitStack, contextmanager
 from itertools import count
 from typing import Any, NamedTuple, TypeVar
 
-from ...agents import Agent
-from ...core.base.errors import HexdagError, LabInUse, Refused, error_with_fix
-from ...core.base.limits import long_reason
-from ...core.dag.catalog import Catalog
-from ...core.dag.dag import Dag
-from ...core.machine.messages import DECISIONS, Message, Pause, Propose, Resume, StartRun
-from ...core.machine.state import RunState
-from ...core.runs.model_calls import Models
-from ...core.votes.signed import LIFETIME
-from ...ports import Store, StoreAway
-from ...runtime.agents.agent_runner import Functions
-from ...runtime.artifacts.results import Tell, being_stored
-from ...runtime.follower import Remote, Unanswered, sent
-from ...runtime.journal import store_schema
-from ...runtime.journal.journal import Journal
-from ...runtime.leader.controller import Controller
-from ...runtime.leader.leader_lease import led
-from ...runtime.leader.regions import Outlook
-from ...runtime.leader.saved_commands import decide_unled
-from ...runtime.leader.store_retry import Asked, StoreRetry
-from ...runtime.publish.feed import Feed
-from ...runtime.stores import owner_id
-from ...runtime.thread import LoopThread, cancelled
-from ...worker.sandbox.confine import obstacle
-from ..kernel import current_shell
-from ..lazy_results import UnreadResults
-from ..run_index import summary_of
-from ..waiting import answer
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.base.errors import HexdagError, LabInUse, Refused, error_with_fix
+from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.messages import DECISIONS, Message, Pause, Propose, Resume, StartRun
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.votes.signed import LIFETIME
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.lazy_results import UnreadResults
+from hexdag_lab.lab.run_index import summary_of
+from hexdag_lab.lab.waiting import answer
+from hexdag_lab.ports import Store, StoreAway
+from hexdag_lab.runtime.agents.agent_runner import Functions
+from hexdag_lab.runtime.artifacts.results import Tell, being_stored
+from hexdag_lab.runtime.follower import Remote, Unanswered, sent
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.leader.controller import Controller
+from hexdag_lab.runtime.leader.leader_lease import led
+from hexdag_lab.runtime.leader.regions import Outlook
+from hexdag_lab.runtime.leader.saved_commands import decide_unled
+from hexdag_lab.runtime.leader.store_retry import Asked, StoreRetry
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.stores import owner_id
+from hexdag_lab.runtime.thread import LoopThread, cancelled
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .client import LabClient
 from .connect import LeaderOptions, refuse_unled
 from .held_runs import HeldRuns

@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 from typing import NamedTuple
 
-from ...ports import Store
-from ...runtime.journal import store_schema
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
 
 
 class Follower(NamedTuple):

@@ -5,9 +5,9 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from ...core.machine.state import RunState
-from ...core.studies.terms import is_study, parent_of
-from ...runtime.publish.feed import Feed, Pin
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.runtime.publish.feed import Feed, Pin
 
 KEPT_FOR = 60.0  #: seconds that a finished run stays in memory, so that its last notice is sent
 

@@ -6,9 +6,10 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...core.dag.dag import Dag
-from ...core.machine.state import RunState
-from ...runtime.journal import store_schema
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.journal import store_schema
+
 from .connection import Connection
 
 

@@ -14,11 +14,12 @@ from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, PoolUnavailable
-from ...core.base.urls import without_password
-from ...ports import Store
-from ...runtime.pools import pool_text
-from ...runtime.pools.local.processes import child_environment
+from hexdag_lab.core.base.errors import HexdagError, PoolUnavailable
+from hexdag_lab.core.base.urls import without_password
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.pools import pool_text
+from hexdag_lab.runtime.pools.local.processes import child_environment
+
 from .paths import home_of
 
 LEADS = "leads"  #: the output of the service when it leads and has its pool

@@ -16,17 +16,18 @@ from itertools import islice
 from types import ModuleType
 from typing import Any
 
-from ...core.base.errors import StoreUnavailable
-from ...core.dag.code.identity.reached_names import as_written
-from ...core.dag.code.references import module_of
-from ...core.dag.code.source.capture import definitions_of
-from ...core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
-from ...core.dag.code.source.literals import Literals, literal
-from ...core.dag.node import Node, NodeSpec
-from ...pickling.ship import is_own
-from ...ports import Store
-from ...runtime.journal import store_schema
-from ...runtime.leader.store_retry import Asked
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.references import module_of
+from hexdag_lab.core.dag.code.source.capture import definitions_of
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
+from hexdag_lab.core.dag.code.source.literals import Literals, literal
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.pickling.ship import is_own
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.leader.store_retry import Asked
+
 from .shared_surroundings import InStore
 
 MOST_NAMES = 2000  #: of a module

@@ -9,8 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ...runtime.stores import where
-from ...runtime.temporary_folders import owned, remove_folder
+from hexdag_lab.runtime.stores import where
+from hexdag_lab.runtime.temporary_folders import owned, remove_folder
 
 
 def key_of(store: Any) -> str:

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...core.base.errors import Refused
-from ...core.dag.dag import Dag
-from ...core.machine.state import RunState
-from ...core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
-from ...core.runs.surroundings import Surroundings, lost_settings
-from ...core.runs.value import Kept
-from ...pickling import module_files
-from ...pickling.settings.caches import ModuleCaches
-from ...pickling.settings.module_state import without
-from ...pickling.ship import own_modules
-from ...ports import CommitRefused
-from ...runtime.artifacts.pins import Pins, blobs_of, codes_of, encrypt_pins, files_in, read_pins
-from ...runtime.journal import store_schema
-from ...worker.surroundings import drift
-from ...worker.surroundings.process import here
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
+from hexdag_lab.core.runs.surroundings import Surroundings, lost_settings
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.settings.caches import ModuleCaches
+from hexdag_lab.pickling.settings.module_state import without
+from hexdag_lab.pickling.ship import own_modules
+from hexdag_lab.ports import CommitRefused
+from hexdag_lab.runtime.artifacts.pins import Pins, blobs_of, codes_of, encrypt_pins, files_in, read_pins
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.worker.surroundings import drift
+from hexdag_lab.worker.surroundings.process import here
+
 from .connection import Connection
 from .last_call import note_bare_digests
 from .same_nodes import bare_digests

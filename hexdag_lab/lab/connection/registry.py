@@ -19,8 +19,9 @@ from inspect import signature
 from pathlib import Path
 from typing import Any
 
-from ...core.base.urls import without_secrets
-from ...runtime.stores import where
+from hexdag_lab.core.base.urls import without_secrets
+from hexdag_lab.runtime.stores import where
+
 from .paths import home_of, key_of
 
 LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so that it is not opened twice

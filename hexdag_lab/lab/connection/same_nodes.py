@@ -10,18 +10,18 @@ from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
-from ...core.dag.code.identity.assigned_globals import assigned_globals
-from ...core.dag.code.identity.definition_source import DefinitionSource
-from ...core.dag.code.identity.full_digest import IMPORT, FullDigest
-from ...core.dag.code.identity.reading import Reading
-from ...core.dag.code.lookups import Lookups
-from ...core.dag.code.signature.callback import Callback
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import same_node
-from ...core.dag.dag import Dag
-from ...core.dag.node import CALLBACKS, NodeSpec
-from ...pickling.settings.caches import ModuleCaches
-from ...pickling.ship import own_modules
+from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
+from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource
+from hexdag_lab.core.dag.code.identity.full_digest import IMPORT, FullDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.lookups import Lookups
+from hexdag_lab.core.dag.code.signature.callback import Callback
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import CALLBACKS, NodeSpec
+from hexdag_lab.pickling.settings.caches import ModuleCaches
+from hexdag_lab.pickling.ship import own_modules
 
 
 class _BareDigest(FullDigest):

@@ -15,16 +15,17 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ...core.base.errors import HexdagError, LabInUse
-from ...core.machine.state import RunState
-from ...ports import StoreAway, StoreFull
-from ...runtime.journal import store_schema
-from ...runtime.leader.controller import Controller
-from ...runtime.leader.leader_lease import SERVICE_SECONDS, holding
-from ...runtime.stores import open_store
-from ...runtime.thread import set_within
-from ..run_index import GOING_ON, run_rows
-from ..waiting import told_left
+from hexdag_lab.core.base.errors import HexdagError, LabInUse
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab.run_index import GOING_ON, run_rows
+from hexdag_lab.lab.waiting import told_left
+from hexdag_lab.ports import StoreAway, StoreFull
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.leader.controller import Controller
+from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS, holding
+from hexdag_lab.runtime.stores import open_store
+from hexdag_lab.runtime.thread import set_within
+
 from .connect import LeaderOptions
 from .launch import LEADS
 from .registry import Announcement

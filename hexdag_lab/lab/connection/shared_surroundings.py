@@ -18,18 +18,19 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol, TypeVar
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.runs.surroundings import RunNotice, Surroundings
-from ...ports import CommitRefused, Store
-from ...runtime.artifacts.stored_surroundings import Holder, holder_of, notices_for
-from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import HmacKey
-from ...runtime.stores import owner_id
-from ...worker.process.seeded_states import NUMPY, numpy_is_seeded
-from ...worker.surroundings.context_models import context_notices
-from ...worker.surroundings.process import here
-from ...worker.surroundings.settings import remember_main_thread
-from ..kernel import current_shell
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.ports import CommitRefused, Store
+from hexdag_lab.runtime.artifacts.stored_surroundings import Holder, holder_of, notices_for
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.stores import owner_id
+from hexdag_lab.worker.process.seeded_states import NUMPY, numpy_is_seeded
+from hexdag_lab.worker.surroundings.context_models import context_notices
+from hexdag_lab.worker.surroundings.process import here
+from hexdag_lab.worker.surroundings.settings import remember_main_thread
+
 from .client import LabClient
 from .held_runs import HeldRuns
 from .storage import DiskNotice

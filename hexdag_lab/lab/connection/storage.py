@@ -9,19 +9,20 @@ from collections.abc import AsyncIterator, Collection, Iterable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import NamedTuple
 
-from ...blobs import FileBlobs
-from ...core.base.errors import Refused, SchemaError, StoreUnavailable
-from ...core.base.wording import size
-from ...core.machine.execution.pruning import KEEP, prunable
-from ...core.machine.state import RunState
-from ...ports import Blobs, CommitRefused, ListedBlobs, Store
-from ...runtime.journal import store_schema
-from ...runtime.journal.blob_collection import GRACE, swept
-from ...runtime.journal.hmac_key import HmacKey
-from ...runtime.journal.journal import Journal
-from ...runtime.journal.store_schema import DISK_NOTICE
-from ...runtime.process_ids import process_gone
-from ...runtime.stores import open_store
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.machine.execution.pruning import KEEP, prunable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.ports import Blobs, CommitRefused, ListedBlobs, Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.blob_collection import GRACE, swept
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.journal.store_schema import DISK_NOTICE
+from hexdag_lab.runtime.process_ids import process_gone
+from hexdag_lab.runtime.stores import open_store
+
 from . import blob_users
 from .blob_place import BlobPlace
 from .blob_users import BlobUser, file_id, sqlite_path, user_of, users_of

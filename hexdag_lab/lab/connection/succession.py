@@ -12,12 +12,13 @@ import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from ...core.base.errors import HexdagError, Refused, StoreUnavailable
-from ...ports import Store
-from ...runtime.follower import Remote
-from ...runtime.journal import store_schema
-from ...runtime.leader.leader_lease import Term, last_term, led
-from ...runtime.process_ids import process_alive
+from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.follower import Remote
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.leader.leader_lease import Term, last_term, led
+from hexdag_lab.runtime.process_ids import process_alive
+
 from .client import LabClient
 
 POLL_INTERVAL = 0.5  #: seconds between two checks of the leader

@@ -17,25 +17,26 @@ from pathlib import Path
 from threading import RLock
 from typing import Any, NamedTuple, TypeVar
 
-from ...agents import Agent, name_of
-from ...core.base import screens
-from ...core.base.errors import DagError, HexdagError, Refused, SchemaError, StoreUnavailable
-from ...core.base.frozen import FrozenDict
-from ...core.base.wording import counted
-from ...core.dag.changeset import Changeset, Finished, Handling, Running
-from ...core.dag.code_change import with_current_code
-from ...core.dag.dag import Dag
-from ...core.proposals.proposal import ProposalState
-from ...core.replica import draft as edits
-from ...core.replica.clock import Dot
-from ...core.replica.conflicts import Intent, Resolution, choices, chosen, intents, said
-from ...core.replica.copies import Copy, Told, copies
-from ...core.replica.replica import Replica, Write
-from ...core.replica.view import EMPTY, Held, View, moved
-from ...core.runs.run import PASSED, STARTED
-from ..connection.connection import Connection
-from ..proposal import ProposalHandle
-from ..run import Run
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import DagError, HexdagError, Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.changeset import Changeset, Finished, Handling, Running
+from hexdag_lab.core.dag.code_change import with_current_code
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.replica import draft as edits
+from hexdag_lab.core.replica.clock import Dot
+from hexdag_lab.core.replica.conflicts import Intent, Resolution, choices, chosen, intents, said
+from hexdag_lab.core.replica.copies import Copy, Told, copies
+from hexdag_lab.core.replica.replica import Replica, Write
+from hexdag_lab.core.replica.view import EMPTY, Held, View, moved
+from hexdag_lab.core.runs.run import PASSED, STARTED
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.proposal import ProposalHandle
+from hexdag_lab.lab.run import Run
+
 from .draft_link import DraftLink, taken_in, written
 
 _log = logging.getLogger(__name__)

@@ -16,12 +16,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import SchemaError, StoreUnavailable
-from ...core.base.limits import MOST_FILE
-from ...core.dag.node import NodeSpec
-from ...core.replica.clock import Clock
-from ...core.replica.copies import Told
-from ...core.replica.packing import (
+from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
+from hexdag_lab.core.base.limits import MOST_FILE
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.replica.clock import Clock
+from hexdag_lab.core.replica.copies import Told
+from hexdag_lab.core.replica.packing import (
     clock_from_data,
     from_bytes,
     moment,
@@ -32,12 +32,12 @@ from ...core.replica.packing import (
     writes_from_data,
     writes_to_data,
 )
-from ...core.replica.replica import Replica, Write
-from ...ports import Blobs, CommitRefused, Row, Store
-from ...runtime.journal import store_schema
-from ...runtime.journal.export_import import add_part
-from ...runtime.leader.store_retry import Asked
-from ..connection.connection import Connection
+from hexdag_lab.core.replica.replica import Replica, Write
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.ports import Blobs, CommitRefused, Row, Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.export_import import add_part
+from hexdag_lab.runtime.leader.store_retry import Asked
 
 ROW = 48 * 1024  #: bytes of a row of the store; larger edits take more rows
 PAGE = 1000  #: rows that are read at a time

@@ -13,18 +13,18 @@ from functools import cache, partial
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ...core.dag.code.identity.function_code import Code, code_of
-from ...core.dag.code.source.capture import definitions_of
-from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
-from ...core.dag.code.syntax import bindings, names_in
-from ...core.dag.code_change import changed_names, same_code, same_node
-from ...core.dag.formats.spec_data import PLAIN_FIELDS
-from ...core.dag.node import CALLBACKS, MODELS, NodeSpec
-from ...core.machine.history import Divergence, merged_values
-from ...core.machine.state import RunState
-from ...pickling.ship import function_text
-from ...runtime.artifacts.shipping import Shipping
-from ..source_change import rescoped, source_of
+from hexdag_lab.core.dag.code.identity.function_code import Code, code_of
+from hexdag_lab.core.dag.code.source.capture import definitions_of
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from hexdag_lab.core.dag.code.syntax import bindings, names_in
+from hexdag_lab.core.dag.code_change import changed_names, same_code, same_node
+from hexdag_lab.core.dag.formats.spec_data import PLAIN_FIELDS
+from hexdag_lab.core.dag.node import CALLBACKS, MODELS, NodeSpec
+from hexdag_lab.core.machine.history import Divergence, merged_values
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab.source_change import rescoped, source_of
+from hexdag_lab.pickling.ship import function_text
+from hexdag_lab.runtime.artifacts.shipping import Shipping
 
 _OPTIONS = (*(name for name in PLAIN_FIELDS if name not in ("blob", "version")), "requires", "cost")
 

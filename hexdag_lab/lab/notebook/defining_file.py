@@ -7,11 +7,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ...core.dag.code.own_code import is_library_file
-from ...core.dag.dag import Dag
-from ...core.dag.node import Node
-from ..connection.owner_names import namespaces_of
-from ..kernel import current_shell
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import Node
+from hexdag_lab.lab.connection.owner_names import namespaces_of
+from hexdag_lab.lab.kernel import current_shell
+
 from .follower import notebook_name
 
 

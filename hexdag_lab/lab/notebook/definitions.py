@@ -11,10 +11,10 @@ from types import FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
 
-from ...core.base.errors import DagError
-from ...core.dag.code.references import plain_function
-from ...core.dag.code.syntax import Function, body_of, global_statements, root_of
-from ...core.dag.node import Node, NodeSpec, as_defined, variant
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.code.references import plain_function
+from hexdag_lab.core.dag.code.syntax import Function, body_of, global_statements, root_of
+from hexdag_lab.core.dag.node import Node, NodeSpec, as_defined, variant
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell

@@ -7,12 +7,12 @@ from contextlib import suppress
 from fractions import Fraction
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import HexdagError
-from ...core.base.frozen import FrozenDict
-from ...core.machine import messages as ms
-from ...core.machine.model_calls.cost_guard import node_prices
-from ...core.machine.proposals.proposals import may_steer
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls.cost_guard import node_prices
+from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.lab.connection.connection import Connection
 
 _followed = WeakKeyDictionary[Connection, list[str]]()  #: the runs of each lab that have followed cells, in order
 

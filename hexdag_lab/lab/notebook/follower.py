@@ -12,13 +12,14 @@ from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused
-from ...ports import CommitRefused, Store
-from ...runtime.journal import store_schema
-from ...runtime.leader.leader_lease import LEASE_SECONDS, holding
-from ...runtime.process_ids import owner_id, process_alive
-from ..connection.connection import Connection
-from ..connection.followed_by import Follower
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.followed_by import Follower
+from hexdag_lab.ports import CommitRefused, Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.leader.leader_lease import LEASE_SECONDS, holding
+from hexdag_lab.runtime.process_ids import owner_id, process_alive
+
 from .headless import executed_notebook, inherited
 
 SESSION = "JPY_SESSION_NAME"  #: the variable in which a Jupyter server names the notebook

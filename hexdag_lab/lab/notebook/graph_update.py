@@ -10,19 +10,19 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.base.errors import DagError
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.source.pieces import same_call, same_function
-from ...core.dag.code.source.text_nodes import is_text, own_params
-from ...core.dag.code_change import same_node
-from ...core.dag.dag import Dag, unbound_params
-from ...core.dag.node import NodeSpec, all_current, part_of
-from ...core.dag.structure.entry import Entry
-from ...core.dag.wiring import MANY, Wire, wire
-from ...core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
-from ...core.machine.state import RunState
-from ...core.runs.inputs import differing
-from ...core.runs.value import Kept
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.source.pieces import same_call, same_function
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.dag import Dag, unbound_params
+from hexdag_lab.core.dag.node import NodeSpec, all_current, part_of
+from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.wiring import MANY, Wire, wire
+from hexdag_lab.core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import differing
+from hexdag_lab.core.runs.value import Kept
 
 
 class GraphUpdate(NamedTuple):

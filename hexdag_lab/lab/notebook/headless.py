@@ -16,7 +16,7 @@ from typing import Any
 
 import psutil
 
-from ..pull.notebook_json import cells_of
+from hexdag_lab.lab.pull.notebook_json import cells_of
 
 _INJECTED = "# Parameters"  # begins the cell that papermill adds
 

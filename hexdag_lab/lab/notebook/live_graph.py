@@ -16,34 +16,35 @@ from pathlib import Path
 from types import FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ...core.base import screens
-from ...core.base.errors import HexdagError, Refused
-from ...core.base.wording import listed
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.text_diff import FunctionText
-from ...core.dag.code.identity.function_code import Code
-from ...core.dag.code.source.pieces import dead_defaults
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import changed_names, reloaded, removal, same_node
-from ...core.dag.dag import Dag
-from ...core.dag.followers import FollowingRun, followers
-from ...core.dag.node import NodeSpec, part_of
-from ...core.machine.history import divergence_of
-from ...core.machine.proposals.other_results import rerun_stale
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
-from ...core.runs.inputs import readers
-from ...runtime.publish.feed import Feed
-from ...runtime.publish.run_view import Read, RunView
-from ..connection.connection import Connection
-from ..corrected_keys import awaits_retry, with_corrected_keys
-from ..file_check import changed_file, check_files
-from ..kernel import current_shell, deleted_cells
-from ..proposal import ProposalHandle, submit
-from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
-from ..source_change import stored_functions
-from ..spending import SpendingAnswers
-from ..waiting import needed, wait
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.code.identity.function_code import Code
+from hexdag_lab.core.dag.code.source.pieces import dead_defaults
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code_change import changed_names, reloaded, removal, same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.followers import FollowingRun, followers
+from hexdag_lab.core.dag.node import NodeSpec, part_of
+from hexdag_lab.core.machine.history import divergence_of
+from hexdag_lab.core.machine.proposals.other_results import rerun_stale
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import AS_IN, Proposal, ProposalState
+from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.corrected_keys import awaits_retry, with_corrected_keys
+from hexdag_lab.lab.file_check import changed_file, check_files
+from hexdag_lab.lab.kernel import current_shell, deleted_cells
+from hexdag_lab.lab.proposal import ProposalHandle, submit
+from hexdag_lab.lab.results import STORED_WITHIN, awaited_result, warn_of_outdated
+from hexdag_lab.lab.source_change import stored_functions
+from hexdag_lab.lab.spending import SpendingAnswers
+from hexdag_lab.lab.waiting import needed, wait
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.run_view import Read, RunView
+
 from .approved import borrowed, merged
 from .definitions import Defined, definitions_in
 from .earlier_prices import pass_on_prices

@@ -6,14 +6,14 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ...core.base.canon import digest
-from ...core.base.encoding import composed
-from ...core.base.errors import SchemaError
-from ...core.base.frozen import FrozenDict
-from ...core.dag.code.identity.full_digest import FullDigest
-from ...core.dag.code.identity.reading import Reading
-from ...core.dag.code.references import reachable
-from ...core.runs.value import Kept
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.references import reachable
+from hexdag_lab.core.runs.value import Kept
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
 MOST_VALUES = 100_000  #: that are searched for such an input

@@ -7,17 +7,17 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from ...core.base.wording import listed
-from ...core.dag.options import exact
-from ...core.machine import messages as ms
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.budget import Budget
-from ...core.votes.policies.custom import named, own_parts
-from ...core.votes.policies.presets import policy_of, tool_policy_of
-from ...core.votes.policy import Policy
-from ..connection.connection import Connection
-from ..inputs import checked_goal
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.options import exact
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.votes.policies.custom import named, own_parts
+from hexdag_lab.core.votes.policies.presets import policy_of, tool_policy_of
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.inputs import checked_goal
 
 
 def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any]) -> list[str]:

@@ -19,12 +19,12 @@ from weakref import WeakKeyDictionary
 
 import psutil
 
-from ...core.dag.code.identity.definition_source import functions_in, shape_of, source_of
-from ...core.dag.code.identity.reached_names import as_written
-from ...core.dag.code.references import codes_in, module_of, plain_function
-from ...core.dag.code.syntax import compiled, lines_of, tree_bytes, tree_or_none
-from ...core.dag.node import Node
-from ...pickling.ship import own_modules
+from hexdag_lab.core.dag.code.identity.definition_source import functions_in, shape_of, source_of
+from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.references import codes_in, module_of, plain_function
+from hexdag_lab.core.dag.code.syntax import compiled, lines_of, tree_bytes, tree_or_none
+from hexdag_lab.core.dag.node import Node
+from hexdag_lab.pickling.ship import own_modules
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell

@@ -12,11 +12,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...ports import CommitRefused
-from ...runtime.journal import store_schema
-from ..connection.blob_users import sqlite_path
-from ..connection.connection import Connection
-from ..pull.notebook_json import cells_of
+from hexdag_lab.lab.connection.blob_users import sqlite_path
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.pull.notebook_json import cells_of
+from hexdag_lab.ports import CommitRefused
+from hexdag_lab.runtime.journal import store_schema
+
 from .follower import notebook_name
 
 MOST_CELLS = 32  #: ids that are recorded for a notebook

@@ -9,16 +9,16 @@ from collections.abc import Callable, Collection, Set
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.base.frozen import FrozenDict
-from ...core.dag.changeset import Changeset, Handling
-from ...core.dag.code_change import same_node
-from ...core.dag.dag import Dag
-from ...core.machine.execution.pruning import is_pruned
-from ...core.machine.proposals.other_results import restored
-from ...core.machine.state import RunState, Version
-from ...core.runs.inputs import inputs_after, readers, taken
-from ...core.runs.plan import plan
-from ...core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.execution.pruning import is_pruned
+from hexdag_lab.core.machine.proposals.other_results import restored
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.runs.inputs import inputs_after, readers, taken
+from hexdag_lab.core.runs.plan import plan
+from hexdag_lab.core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
 
 _AT_WORK = frozenset({NodeState.RUNNING, NodeState.SUSPENDED})
 

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from ...core.dag.cells import statements_of
-from ...core.dag.code.syntax import ImportStatement, single_imports
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.syntax import ImportStatement, single_imports
 
 
 class TakenCells:

@@ -8,10 +8,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.code.display.text_diff import FunctionText
-from ...core.dag.followers import FollowingRun
-from ...core.machine.state import RunState
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.followers import FollowingRun
+from hexdag_lab.core.machine.state import RunState
+
 from .cells import SourceCell
 from .changed_cells import read_document
 from .history import histories

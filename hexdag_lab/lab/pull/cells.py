@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple, TypeVar
 
-from ...core.dag.code.proposed_text.statements import Statement, statement_at
-from ...core.dag.code.syntax import (
+from hexdag_lab.core.dag.code.proposed_text.statements import Statement, statement_at
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     bound_by,
     first_line,
@@ -23,7 +23,7 @@ from ...core.dag.code.syntax import (
     run_at_once,
     tree_or_none,
 )
-from ...core.dag.magics import translate_cell
+from hexdag_lab.core.dag.magics import translate_cell
 
 N = TypeVar("N", bound=ast.AST)
 

@@ -10,16 +10,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.limits import check_file
-from ...core.dag.cells import CELLS, files_in, is_notebook, is_run
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.regions import tidied_regions
-from ...core.machine.state import Version
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.prompt_literals import is_code
-from ..source_check import module_path
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.limits import check_file
+from hexdag_lab.core.dag.cells import CELLS, files_in, is_notebook, is_run
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.regions import tidied_regions
+from hexdag_lab.core.machine.state import Version
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.lab.source_check import module_path
+
 from .documents import Document, document_of, text_document
 from .notebook_json import source_of, without_outputs
 from .region_merge import TextsOverTime, contains, merge_blocks, merge_cells, merge_module, merge_text_file

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...core.base.safe_text import safe_line
-from ...core.dag.dag import Dag
-from ...core.dag.forms import form_of
-from ...core.machine.explain.title import MAX_TITLE_LENGTH, title_of
-from ...core.machine.state import RunState, Version
-from ...core.proposals.proposal import Proposal
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.machine.explain.title import MAX_TITLE_LENGTH, title_of
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.proposals.proposal import Proposal
 
 
 def subject_of(old: Dag, new: Dag) -> str:

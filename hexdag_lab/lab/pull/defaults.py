@@ -8,10 +8,11 @@ from __future__ import annotations
 import ast
 from copy import deepcopy
 
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.defaults import defaults_of, is_literal, literal_defaults
-from ...core.dag.code.source.pieces import identity_of, not_for_defaults, overridden, value_identity
-from ...core.dag.code.syntax import Function, parsed
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.defaults import defaults_of, is_literal, literal_defaults
+from hexdag_lab.core.dag.code.source.pieces import identity_of, not_for_defaults, overridden, value_identity
+from hexdag_lab.core.dag.code.syntax import Function, parsed
+
 from .history import NodeHistory, Setting, SettingValue, expression_value
 from .settings import NodeSettings, can_remove, settings_of
 from .sites import NodeSites

@@ -7,8 +7,8 @@ import io
 import tokenize
 from contextlib import suppress
 
-from ...core.dag.code.source.pieces import Piece, identity_of
-from ...core.dag.code.syntax import (
+from hexdag_lab.core.dag.code.source.pieces import Piece, identity_of
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     assigned,
     first_line,
@@ -19,6 +19,7 @@ from ...core.dag.code.syntax import (
     run_at_once,
     tree_bytes,
 )
+
 from .cells import Position, SourceCell
 from .project import MergeConflict, Project
 

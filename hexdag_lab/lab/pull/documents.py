@@ -9,7 +9,8 @@ import warnings
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
+from hexdag_lab.core.base.errors import Refused
+
 from .cells import SourceCell
 from .notebook_json import source_of, with_cells
 

@@ -11,21 +11,22 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import python_lines, visible
-from ...core.base.wording import listed
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.text_diff import TextDiff
-from ...core.dag.code.proposed_text.statements import Statement, statements_in
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.import_block import module_in
-from ...core.dag.code.source.pieces import Piece
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code.syntax import ImportStatement, lines_of, tree_bytes
-from ...core.dag.dag import Dag
-from ...core.dag.followers import FollowingRun
-from ...core.dag.node import CALLBACKS, MODELS, SOURCE
-from ...core.machine.state import RunState, Version
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import python_lines, visible
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import TextDiff
+from hexdag_lab.core.dag.code.proposed_text.statements import Statement, statements_in
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.import_block import module_in
+from hexdag_lab.core.dag.code.source.pieces import Piece
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import ImportStatement, lines_of, tree_bytes
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.followers import FollowingRun
+from hexdag_lab.core.dag.node import CALLBACKS, MODELS, SOURCE
+from hexdag_lab.core.machine.state import RunState, Version
+
 from . import files
 from .cell_edits import executed_project
 from .cells import SourceCell, changed_cells

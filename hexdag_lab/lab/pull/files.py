@@ -12,7 +12,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
+from hexdag_lab.core.base.errors import Refused
+
 from .documents import Document, document_of
 from .interrupted import backup_of, hangup_as_interrupt, recorded, staged_for
 from .project import PACKAGE

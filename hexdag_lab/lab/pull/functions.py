@@ -5,10 +5,11 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
-from ...core.dag.code.source.defaults import literal_defaults, with_defaults
-from ...core.dag.code.source.pieces import Piece
-from ...core.dag.code.syntax import Function, parsed, tree_bytes
-from ...core.machine.history import ABSENT, three_way
+from hexdag_lab.core.dag.code.source.defaults import literal_defaults, with_defaults
+from hexdag_lab.core.dag.code.source.pieces import Piece
+from hexdag_lab.core.dag.code.syntax import Function, parsed, tree_bytes
+from hexdag_lab.core.machine.history import ABSENT, three_way
+
 from .cells import Position
 from .defaults import untuned
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed

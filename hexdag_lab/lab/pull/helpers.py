@@ -11,11 +11,12 @@ from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
 
-from ...core.base.wording import listed
-from ...core.dag.code.proposed_text.statements import BUILTINS, statement_of, statements_in
-from ...core.dag.code.source.pieces import Piece, is_plain_value
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code.syntax import Function, assigned, bound_by, global_names, parsed, tree_bytes
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.proposed_text.statements import BUILTINS, statement_of, statements_in
+from hexdag_lab.core.dag.code.source.pieces import Piece, is_plain_value
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import Function, assigned, bound_by, global_names, parsed, tree_bytes
+
 from . import syntax
 from .cells import Position
 from .definitions import check_order, overwritten

@@ -8,18 +8,18 @@ from functools import partial
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
-from ...core.dag.code.display.text_diff import FunctionText
-from ...core.dag.code.secrets import masked
-from ...core.dag.code.source.definitions import Definition, NodeSource
-from ...core.dag.code.source.literals import Literals
-from ...core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of, value_identity
-from ...core.dag.code.source.text_nodes import full_source, is_text, own_params, undecorated
-from ...core.dag.code.syntax import bound_by, global_names, parsed
-from ...core.dag.dag import Dag
-from ...core.dag.formats.spec_data import PLAIN_FIELDS
-from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, part_of
-from ...core.machine.history import revisions_of
-from ...core.machine.state import RunState, Version
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource
+from hexdag_lab.core.dag.code.source.literals import Literals
+from hexdag_lab.core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of, value_identity
+from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_params, undecorated
+from hexdag_lab.core.dag.code.syntax import bound_by, global_names, parsed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.formats.spec_data import PLAIN_FIELDS
+from hexdag_lab.core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, part_of
+from hexdag_lab.core.machine.history import revisions_of
+from hexdag_lab.core.machine.state import RunState, Version
 
 PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost", "inputs")
 OPTIONS = (*PLAIN_OPTIONS, *CALLBACKS, *MODELS, "outputs")

@@ -18,7 +18,7 @@ from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.wording import listed
+from hexdag_lab.core.base.wording import listed
 
 _RECORD = ".hexdag-pull-"
 

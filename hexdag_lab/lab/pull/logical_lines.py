@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import lines_of, parsed
+from hexdag_lab.core.dag.code.syntax import lines_of, parsed
 
 _TOKEN = re.compile(
     r"""

@@ -7,11 +7,12 @@ import keyword
 import re
 from collections.abc import Iterator
 
-from ...core.dag.code.proposed_text.statements import BUILTINS
-from ...core.dag.code.source.literals import quoted
-from ...core.dag.code.source.pieces import Piece
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code.syntax import Function, bound_by, global_names, tree_bytes
+from hexdag_lab.core.dag.code.proposed_text.statements import BUILTINS
+from hexdag_lab.core.dag.code.source.literals import quoted
+from hexdag_lab.core.dag.code.source.pieces import Piece
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import Function, bound_by, global_names, tree_bytes
+
 from . import syntax
 from .cells import Position, SourceCell
 from .definitions import decorated, renamed

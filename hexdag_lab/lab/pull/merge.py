@@ -11,8 +11,9 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.code.syntax import bound_by, global_names
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.syntax import bound_by, global_names
+
 from . import membership
 from .defaults import TunedDefaults
 from .functions import FunctionMerge, function_changes, latest_function

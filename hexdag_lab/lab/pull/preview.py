@@ -6,15 +6,15 @@ from collections.abc import Hashable
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.dag.cells import Prompts
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.text_diff import FunctionText, TextDiff
-from ...core.dag.dag import Dag
-from ...core.dag.followers import FollowingRun, followers
-from ...core.dag.forms import form_of
-from ...core.machine.explain.diffs import labels_of, proposal_diff
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText, TextDiff
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.followers import FollowingRun, followers
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.machine.explain.diffs import labels_of, proposal_diff
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
 
 MOST_WORK = 20_000  #: nodes times versions of a run; a merge reads the history of each node
 MAX_NODES = 150  #: a merge takes milliseconds for each node, and a page waits for it

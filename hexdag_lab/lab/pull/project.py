@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from pathlib import PurePath
 
-from ...core.dag.code.own_code import package_of
-from ...core.dag.code.proposed_text.statements import Statement
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.import_block import import_blocks, module_in, spaced, with_import
-from ...core.dag.code.source.pieces import Constants, identity_of
-from ...core.dag.code.syntax import (
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.proposed_text.statements import Statement
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.source.import_block import import_blocks, module_in, spaced, with_import
+from hexdag_lab.core.dag.code.source.pieces import Constants, identity_of
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     ImportStatement,
     assigned,
@@ -25,6 +25,7 @@ from ...core.dag.code.syntax import (
     last_line,
     parsed,
 )
+
 from . import syntax
 from .cells import Position, SourceCell
 

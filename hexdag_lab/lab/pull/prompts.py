@@ -6,11 +6,12 @@ import ast
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 
-from ...core.dag.code.display.exported_clients import runnable_text
-from ...core.dag.code.source.definitions import Definition
-from ...core.dag.code.source.pieces import Piece
-from ...core.dag.code.syntax import parsed
-from ...core.studies.node_prompts import replace_strings, strings_in
+from hexdag_lab.core.dag.code.display.exported_clients import runnable_text
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.source.pieces import Piece
+from hexdag_lab.core.dag.code.syntax import parsed
+from hexdag_lab.core.studies.node_prompts import replace_strings, strings_in
+
 from .history import NodeHistory, NodeRevision
 from .project import MergeConflict
 from .workspace import Workspace

@@ -7,26 +7,27 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.dag.cells import CELLS, is_notebook
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.forms import form_of
-from ...core.dag.forms.node_form import NodeForm
-from ...core.dag.forms.region_form import RegionForm
-from ...core.dag.regions import tidied_regions
-from ...core.machine.explain.title import change_in_words
-from ...core.machine.state import RunState, Version
-from ...core.machine.studies.opening import evidence_now
-from ...core.runs.run import is_set_by_hand
-from ...core.votes.ballot import Choice
-from ..connection.connection import Connection
-from ..connection.followed_by import following_notebook
-from ..connection.last_call import note_pull
-from ..source_change import stored_functions
-from ..source_check import changed_sources, plan_of
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS, is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.forms.node_form import NodeForm
+from hexdag_lab.core.dag.forms.region_form import RegionForm
+from hexdag_lab.core.dag.regions import tidied_regions
+from hexdag_lab.core.machine.explain.title import change_in_words
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.runs.run import is_set_by_hand
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.followed_by import following_notebook
+from hexdag_lab.lab.connection.last_call import note_pull
+from hexdag_lab.lab.source_change import stored_functions
+from hexdag_lab.lab.source_check import changed_sources, plan_of
+
 from . import files
 from .cells import SourceCell, changed_cells
 from .changed_cells import FileEdit, cell_edits, module_edits, paired_edit

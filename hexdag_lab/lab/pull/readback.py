@@ -10,8 +10,8 @@ import builtins
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from ...core.dag.code.proposed_text.pullable import shared_effect
-from ...core.dag.code.proposed_text.statements import (
+from hexdag_lab.core.dag.code.proposed_text.pullable import shared_effect
+from hexdag_lab.core.dag.code.proposed_text.statements import (
     BUILTINS,
     Effects,
     Statement,
@@ -21,10 +21,11 @@ from ...core.dag.code.proposed_text.statements import (
     statement_of,
     statements_in,
 )
-from ...core.dag.code.source.pieces import Piece, is_plain_value
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code.syntax import Function, bound_by, global_names
-from ...core.dag.node import SOURCE
+from hexdag_lab.core.dag.code.source.pieces import Piece, is_plain_value
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import Function, bound_by, global_names
+from hexdag_lab.core.dag.node import SOURCE
+
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers

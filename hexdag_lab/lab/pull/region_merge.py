@@ -8,16 +8,17 @@ from collections.abc import Mapping, Sequence
 from itertools import permutations
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
-from ...core.dag.cells import Prompts, place
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.regions import RegionKey
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import WholeFile
-from ...core.studies.prompt_literals import is_code
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.cells import Prompts, place
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.regions import RegionKey
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import WholeFile
+from hexdag_lab.core.studies.prompt_literals import is_code
+
 from .alignment import edited_lines, equal_lines
 from .logical_lines import logical_lines, with_newlines
 from .three_way import SameLine, merge_text

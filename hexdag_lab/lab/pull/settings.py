@@ -7,10 +7,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from ...core.dag.code.source.literals import literal, quoted
-from ...core.dag.code.source.pieces import Piece, is_plain_value, value_identity, value_of
-from ...core.dag.code.syntax import parsed
-from ...core.machine.history import ABSENT, three_way
+from hexdag_lab.core.dag.code.source.literals import literal, quoted
+from hexdag_lab.core.dag.code.source.pieces import Piece, is_plain_value, value_identity, value_of
+from hexdag_lab.core.dag.code.syntax import parsed
+from hexdag_lab.core.machine.history import ABSENT, three_way
+
 from . import syntax
 from .cells import Position, SourceCell
 from .history import (

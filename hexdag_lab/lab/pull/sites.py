@@ -8,10 +8,11 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
-from ...core.base.errors import DagError
-from ...core.dag.code.source.pieces import value_of
-from ...core.dag.code.syntax import Function, assigned
-from ...core.dag.sweep import grid
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.code.source.pieces import value_of
+from hexdag_lab.core.dag.code.syntax import Function, assigned
+from hexdag_lab.core.dag.sweep import grid
+
 from .cells import Position, SourceCell
 from .project import Project, node_decorator, only
 

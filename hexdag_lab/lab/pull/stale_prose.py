@@ -6,8 +6,9 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+
 from .notebook_json import cells_of
 
 MAX_QUOTE_LENGTH = 90

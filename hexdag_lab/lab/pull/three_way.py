@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import count, groupby, takewhile, zip_longest
 
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.magics import translate_cell
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.magics import translate_cell
+
 from .alignment import (
     Pairs,
     distance,

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...core.dag.code.syntax import Function
+from hexdag_lab.core.dag.code.syntax import Function
+
 from .cells import Position
 from .history import NodeHistory
 from .project import PACKAGE, Project, Unwritable

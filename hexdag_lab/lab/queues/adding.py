@@ -7,19 +7,20 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.base.wording import first_few
-from ...core.machine import messages as ms
-from ...core.machine.queues.table import queue_of
-from ...core.runs.cases import CaseRecord
-from ...core.runs.value import Kept
-from ...runtime.artifacts.shipping import Shipping
-from ...worker.cases.offers import MAX_INLINE, batches, new_cases
-from ...worker.results.stored import as_blob
-from ...worker.steps.dry_guards import is_loading_dry_run
-from ...worker.steps.dry_listing import dry_scope, is_dry_child
-from ..connection.connection import Connection
-from ..results import warn_user
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.results import warn_user
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.worker.cases.offers import MAX_INLINE, batches, new_cases
+from hexdag_lab.worker.results.stored import as_blob
+from hexdag_lab.worker.steps.dry_guards import is_loading_dry_run
+from hexdag_lab.worker.steps.dry_listing import dry_scope, is_dry_child
+
 from .known_records import MAX_NAMED, KnownRecords
 from .sending import send
 

@@ -6,29 +6,37 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...core.base import screens
-from ...core.base.errors import AlreadyDecided, DagError, HexdagError
-from ...core.base.wording import listed
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.text_diff import FunctionText
-from ...core.dag.dag import Dag
-from ...core.machine.queues.cell_merge import CELL, INPUT, CellMerge, QueueContent, change_of, content_after, merge_cell
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
-from ...core.runs.pinned import SETTINGS
-from ...core.runs.run import RunStatus
-from ...core.runs.value import Kept
-from ..connection.connection import Connection
-from ..connection.last_call import LastCall, load_last_call, note_bare_digests, save_last_call
-from ..connection.owner_names import namespaces_of
-from ..connection.pinning import pin_changes
-from ..connection.same_nodes import bare_digests, with_stored_nodes
-from ..kernel import in_cell
-from ..notebook.graph_update import content
-from ..notebook.live_graph import edit_status
-from ..notebook.live_inputs import value_digest
-from ..proposal import ProposalHandle, submit
-from ..source_change import stored_functions
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import AlreadyDecided, DagError, HexdagError
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.queues.cell_merge import (
+    CELL,
+    INPUT,
+    CellMerge,
+    QueueContent,
+    change_of,
+    content_after,
+    merge_cell,
+)
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import AS_IN, Proposal, ProposalState
+from hexdag_lab.core.runs.pinned import SETTINGS
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.last_call import LastCall, load_last_call, note_bare_digests, save_last_call
+from hexdag_lab.lab.connection.owner_names import namespaces_of
+from hexdag_lab.lab.connection.pinning import pin_changes
+from hexdag_lab.lab.connection.same_nodes import bare_digests, with_stored_nodes
+from hexdag_lab.lab.kernel import in_cell
+from hexdag_lab.lab.notebook.graph_update import content
+from hexdag_lab.lab.notebook.live_graph import edit_status
+from hexdag_lab.lab.notebook.live_inputs import value_digest
+from hexdag_lab.lab.proposal import ProposalHandle, submit
+from hexdag_lab.lab.source_change import stored_functions
 
 
 class CellStatus(NamedTuple):

@@ -6,15 +6,15 @@ import inspect
 import time
 from typing import Any
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from ...core.dag.code.identity.function_code import code_of
-from ...core.dag.dag import Dag
-from ...core.dag.stages import split_graph
-from ...core.machine import messages as ms
-from ...core.machine.queues.table import queue_of
-from ...core.runs.ratings import ACTIONS, CheckFunction
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.stages import split_graph
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.runs.ratings import ACTIONS, CheckFunction
+from hexdag_lab.lab.connection.connection import Connection
 
 
 def ship_tests(connection: Connection, tests: Any, dag: Dag, source: str) -> tuple[CheckFunction, ...]:

@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from itertools import islice, product
 from typing import Any
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.wording import first_few
-from ...core.machine.queues.state import QueueState
-from ...core.machine.queues.troubles import FLAG_ADVICE
-from ...core.runs.cases import CaseRecord, NewCase
-from ...core.runs.value import Kept
-from ...runtime.publish.past_cases import whole_row
-from ...worker.cases.keys import record_key
-from ...worker.cases.offers import field_texts
-from ...worker.maps.identity import ContentIds
-from ..results import warn_user
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
+from hexdag_lab.core.runs.cases import CaseRecord, NewCase
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.lab.results import warn_user
+from hexdag_lab.runtime.publish.past_cases import whole_row
+from hexdag_lab.worker.cases.keys import record_key
+from hexdag_lab.worker.cases.offers import field_texts
+from hexdag_lab.worker.maps.identity import ContentIds
 
 MAX_NAMED = 5  #: keys or fields in a warning
 MAX_GUESSES = 20  #: at the fields of one key, since several fields may have the same value

@@ -7,21 +7,21 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from ...core.base.errors import Refused, UnboundParameter
-from ...core.dag.dag import Dag
-from ...core.dag.followers import followers
-from ...core.dag.node import NodeRef, name_of
-from ...core.dag.options import Amount, exact
-from ...core.machine.budget.case_costs import granted_today
-from ...core.machine.budget.limits import describe_amount
-from ...core.machine.queues.graph_rules import find_source, graph_problem
-from ...core.machine.state import RunState
-from ...core.runs.budget import Budget
-from ...core.runs.cases import QueueTerms
-from ...core.runs.dry_run import hosts_in
-from ..inputs import missing_inputs
-from ..notebook.live_graph import LiveGraph
-from ..results import warn_user
+from hexdag_lab.core.base.errors import Refused, UnboundParameter
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.followers import followers
+from hexdag_lab.core.dag.node import NodeRef, name_of
+from hexdag_lab.core.dag.options import Amount, exact
+from hexdag_lab.core.machine.budget.case_costs import granted_today
+from hexdag_lab.core.machine.budget.limits import describe_amount
+from hexdag_lab.core.machine.queues.graph_rules import find_source, graph_problem
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import QueueTerms
+from hexdag_lab.core.runs.dry_run import hosts_in
+from hexdag_lab.lab.inputs import missing_inputs
+from hexdag_lab.lab.notebook.live_graph import LiveGraph
+from hexdag_lab.lab.results import warn_user
 
 
 def check_is_queue(state: RunState) -> None:

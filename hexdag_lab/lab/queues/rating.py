@@ -9,19 +9,20 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from ...core.dag.node import NodeSpec
-from ...core.machine import messages as ms
-from ...core.machine.queues.ratings import may_rate
-from ...core.machine.queues.table import graph_of
-from ...core.runs.ratings import Rating
-from ...pickling.comparison import marked_tools
-from ...runtime.publish.cases import Case, CaseList
-from ...runtime.publish.run_view import RunView
-from ...worker.queues.finished import tools_in
-from ...worker.steps.arguments import Undescribable, describe
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.ratings import may_rate
+from hexdag_lab.core.machine.queues.table import graph_of
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.pickling.comparison import marked_tools
+from hexdag_lab.runtime.publish.cases import Case, CaseList
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.worker.queues.finished import tools_in
+from hexdag_lab.worker.steps.arguments import Undescribable, describe
+
 from .sending import send
 
 EXAMPLE = 'as in expect={"refund": None} or expect={"refund": {"amount": 450}}'

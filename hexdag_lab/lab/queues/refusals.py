@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...core.base.errors import Refused
-from ...core.base.wording import listed
-from ...core.dag.node import NodeRef, name_of
-from ...core.machine.execution.holds import may_hold_below
-from ...core.machine.queues.table import graph_of, is_stage
-from ...core.machine.state import RunState
-from ..results import warn_user
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.node import NodeRef, name_of
+from hexdag_lab.core.machine.execution.holds import may_hold_below
+from hexdag_lab.core.machine.queues.table import graph_of, is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.lab.results import warn_user
 
 _DRY_RUN = "give some cases to a dry run, as in lab.start(dag, inputs=…, dry_run=True)"
 _READ_A_CASE = "cases[key].value and cases[key].results have what it got for one case"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...core.base.errors import HexdagError
-from ...core.base.wording import counted
-from ...core.machine import messages as ms
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.lab.connection.connection import Connection
 
 
 def send(connection: Connection, name: str, commands: Sequence[ms.Message]) -> list[str]:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from ...core.machine.budget.case_costs import works_without_money
-from ...core.machine.proposals.apply_proposal import missing_votes
-from ...core.machine.questions.questions import unanswered
-from ...core.machine.queues.table import graph_of, queue_of
-from ...core.machine.queues.troubles import failed_shared_nodes
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.cases import CaseState
-from ...core.runs.run import SETTLED, RunStatus
-from ..waiting import has_busy_agents, needed, to_answer
+from hexdag_lab.core.machine.budget.case_costs import works_without_money
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.questions.questions import unanswered
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.queues.troubles import failed_shared_nodes
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.cases import CaseState
+from hexdag_lab.core.runs.run import SETTLED, RunStatus
+from hexdag_lab.lab.waiting import has_busy_agents, needed, to_answer
 
 
 class KnownCases:

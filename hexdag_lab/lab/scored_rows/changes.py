@@ -6,12 +6,13 @@ from collections.abc import Collection, Mapping
 
 import numpy as np
 
-from ...core.dag.dag import Dag
-from ...core.evidence.row_changes import ChangedRow
-from ...core.runs.metrics import Direction
-from ...core.runs.run import NodeRecord
-from ...runtime.publish.run_view import RunView, has_no_preview
-from ...worker.scores.row_gains import gains_of
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.evidence.row_changes import ChangedRow
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.runtime.publish.run_view import RunView, has_no_preview
+from hexdag_lab.worker.scores.row_gains import gains_of
+
 from .tracing import TracedRows
 
 

@@ -6,18 +6,19 @@ from dataclasses import replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import HexdagError
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.row_changes import RowChanges, row_changes
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.fits import compared_fits
-from ...core.machine.studies.progress import Progress, measure_of, progress
-from ...core.runs.experiment import BASELINE
-from ...core.studies.terms import parent_of
-from ...runtime.publish.run_view import RunView
-from ...worker.scores.score import Score
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.row_changes import RowChanges, row_changes
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.fits import compared_fits
+from hexdag_lab.core.machine.studies.progress import Progress, measure_of, progress
+from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.worker.scores.score import Score
+
 from .changes import changed_rows, why_withheld
 from .reading import read_or_none
 from .tracing import ScoredGraph, TracedRows

@@ -9,21 +9,22 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.wording import counted
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.node import SOURCE
-from ...core.evidence.row_changes import RowChanges, row_changes
-from ...core.machine.explain.work import ended_in
-from ...core.machine.model_calls.passes import NodePass, cost_of, pass_of_result, too_many_failures
-from ...core.runs.metrics import Direction
-from ...core.runs.run import NodeRecord
-from ...runtime.publish.run_view import RunView
-from ...worker.scores.paired import PairedMeasure, measure_pair
-from ...worker.scores.row_gains import allow_for_failures
-from ...worker.scores.row_marks import is_mean_of
-from ...worker.scores.score import MEAN, Score, score
-from ..connection.connection import Connection
-from ..results import read_result
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.node import SOURCE
+from hexdag_lab.core.evidence.row_changes import RowChanges, row_changes
+from hexdag_lab.core.machine.explain.work import ended_in
+from hexdag_lab.core.machine.model_calls.passes import NodePass, cost_of, pass_of_result, too_many_failures
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.results import read_result
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.worker.scores.paired import PairedMeasure, measure_pair
+from hexdag_lab.worker.scores.row_gains import allow_for_failures
+from hexdag_lab.worker.scores.row_marks import is_mean_of
+from hexdag_lab.worker.scores.score import MEAN, Score, score
+
 from .changes import changed_rows, why_withheld
 from .reading import read_or_none
 from .tracing import ScoredGraph, TracedRows

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...core.runs.value import Kept
+from hexdag_lab.core.runs.value import Kept
 
 MAX_SIZE = 2**26  #: bytes; a larger result would hold up a screen
 

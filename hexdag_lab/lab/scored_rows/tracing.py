@@ -12,13 +12,14 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.dag.dag import Dag
-from ...core.runs.inputs import taken
-from ...core.runs.value import Kept
-from ...worker.scores.row_hashes import Hashes, row_hashes
-from ...worker.scores.row_marks import RowMarks, cells_of, text_of
-from ...worker.scores.score import Score
-from ...worker.scores.score_rows import one_mark, rows_digest
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.scores.row_hashes import Hashes, row_hashes
+from hexdag_lab.worker.scores.row_marks import RowMarks, cells_of, text_of
+from hexdag_lab.worker.scores.score import Score
+from hexdag_lab.worker.scores.score_rows import one_mark, rows_digest
+
 from .columns import RowColumn, columns_of
 
 MAX_STEP = 5  #: of a slice such as `labels[::2]`

@@ -7,19 +7,20 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple, Protocol
 
-from ...core.base.encoding import composed
-from ...core.base.errors import Refused
-from ...core.dag.cells import CELLS, LOOK, ROW_INPUTS
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.proposed_text.names import new_packages
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeRef, NodeSpec, names_of
-from ...core.dag.node import name_of as node_name
-from ...core.machine.state import RunState
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import StudyTerms, parent_of
-from ..connection.connection import Connection
-from ..notebook.live_graph import keep_out_of_live_runs
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import CELLS, LOOK, ROW_INPUTS
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.proposed_text.names import new_packages
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeRef, NodeSpec, names_of
+from hexdag_lab.core.dag.node import name_of as node_name
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import StudyTerms, parent_of
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.notebook.live_graph import keep_out_of_live_runs
+
 from .cell_changes import cell_change, how_to_submit, prompt_change, question_change
 from .changes import change_for, look_in
 from .ideas import NodeIdea, function_of, values_of, with_new_nodes

@@ -8,15 +8,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
-from ...agents import Agent
-from ...core.dag.dag import Dag
-from ...core.dag.regions import RegionTexts
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.pacing import allowed_seconds
-from ...core.runs.model_calls import ModelRoute
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import StudyTerms
-from ...runtime.artifacts.shipping import Shipping
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.regions import RegionTexts
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.pacing import allowed_seconds
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .step_writer import KeptStep
 from .study import Study
 

@@ -10,23 +10,23 @@ from contextlib import suppress
 from difflib import SequenceMatcher
 from textwrap import dedent, indent
 
-from ...core.base.encoding import text_of
-from ...core.base.errors import Refused, SchemaError
-from ...core.base.limits import MOST_SOURCE, limited_nesting
-from ...core.dag.cells import CELLS, after_fixed, cells_in, files_in, is_notebook, place, statements_of
-from ...core.dag.changeset import Changeset, NodeChange
-from ...core.dag.code.proposed_text.parsing import unfenced
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import parsed
-from ...core.dag.looks import mark_look
-from ...core.dag.node import NodeSpec
-from ...core.dag.regions import RegionKey, region_name, regions_in, tidying_in, with_regions, with_tidying
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import is_built_in, study_of
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.prompt_literals import is_code
-from ...core.studies.prompt_rules import check_prompt_change
-from ..file_support import file_support
+from hexdag_lab.core.base.encoding import text_of
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.limits import MOST_SOURCE, limited_nesting
+from hexdag_lab.core.dag.cells import CELLS, after_fixed, cells_in, files_in, is_notebook, place, statements_of
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.proposed_text.parsing import unfenced
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import parsed
+from hexdag_lab.core.dag.looks import mark_look
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.regions import RegionKey, region_name, regions_in, tidying_in, with_regions, with_tidying
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import is_built_in, study_of
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.core.studies.prompt_rules import check_prompt_change
+from hexdag_lab.lab.file_support import file_support
 
 
 @limited_nesting()

@@ -10,24 +10,25 @@ from functools import lru_cache
 from textwrap import dedent
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused, SchemaError
-from ...core.base.limits import check_params, limited_nesting
-from ...core.base.wording import listed
-from ...core.dag.changeset import Changeset, NodeChange
-from ...core.dag.code.proposed_text.hoisting import with_imports_on_top
-from ...core.dag.code.proposed_text.parsing import checked_tree
-from ...core.dag.code.proposed_text.pullable import check_one_namespace
-from ...core.dag.code.source.definitions import Definition, GlobalName, sources_in
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.code.syntax import Function, written_defaults
-from ...core.dag.dag import Dag
-from ...core.dag.node import part_of
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.withheld import Withheld
-from ...core.runs.value import Kept
-from ...runtime.artifacts.shipping import Shipping
-from ..source_change import TextEditor, source_of
+from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
+from hexdag_lab.core.base.limits import check_params, limited_nesting
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.proposed_text.hoisting import with_imports_on_top
+from hexdag_lab.core.dag.code.proposed_text.parsing import checked_tree
+from hexdag_lab.core.dag.code.proposed_text.pullable import check_one_namespace
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, sources_in
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.code.syntax import Function, written_defaults
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import part_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.withheld import Withheld
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.lab.source_change import TextEditor, source_of
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+
 from .ideas import DefinitionsByPlace, NodeIdea, idea_texts, withheld_of
 
 

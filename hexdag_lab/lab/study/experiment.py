@@ -7,38 +7,39 @@ import time
 from collections.abc import Generator
 from typing import Any, NamedTuple, Self
 
-from ...agents import Agent, name_of
-from ...core.base.errors import HexdagError, NotAllowed
-from ...core.base.safe_text import safe, safe_line
-from ...core.dag.cells import CELLS, Prompts, cells_in, files_in
-from ...core.dag.code.display.text_diff import TextDiff
-from ...core.dag.code.source.text_nodes import full_source
-from ...core.dag.dag import Dag
-from ...core.dag.forms import form_of
-from ...core.dag.regions import trace_on_screen
-from ...core.evidence.digits import margin_of, rounded_score
-from ...core.machine import messages as ms
-from ...core.machine.execution.attempts import NOTHING
-from ...core.machine.explain.diffs import experiment_diff
-from ...core.machine.state import RunState
-from ...core.machine.studies.control import control_record
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.finding import noise_of
-from ...core.machine.studies.progress import progress
-from ...core.machine.studies.simplest import lines_of
-from ...core.runs.experiment import CONTROL, STOPPED, ExperimentRecord
-from ...core.runs.run import NodeRecord, NodeState
-from ...core.studies.terms import parent_of
-from ...runtime.publish.run_view import RunView, preview_in
-from ...worker.cell.recording import OutputItem
-from ...worker.results.preview import Preview
-from .. import runs
-from ..connection.connection import Connection
-from ..kernel import public_names
-from ..proposal import ProposalHandle
-from ..pull.preview import diff_in_file
-from ..source_change import stored_functions
-from ..waiting import wait
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.dag.cells import CELLS, Prompts, cells_in, files_in
+from hexdag_lab.core.dag.code.display.text_diff import TextDiff
+from hexdag_lab.core.dag.code.source.text_nodes import full_source
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.regions import trace_on_screen
+from hexdag_lab.core.evidence.digits import margin_of, rounded_score
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempts import NOTHING
+from hexdag_lab.core.machine.explain.diffs import experiment_diff
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.control import control_record
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.finding import noise_of
+from hexdag_lab.core.machine.studies.progress import progress
+from hexdag_lab.core.machine.studies.simplest import lines_of
+from hexdag_lab.core.runs.experiment import CONTROL, STOPPED, ExperimentRecord
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import runs
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.kernel import public_names
+from hexdag_lab.lab.proposal import ProposalHandle
+from hexdag_lab.lab.pull.preview import diff_in_file
+from hexdag_lab.lab.source_change import stored_functions
+from hexdag_lab.lab.waiting import wait
+from hexdag_lab.runtime.publish.run_view import RunView, preview_in
+from hexdag_lab.worker.cell.recording import OutputItem
+from hexdag_lab.worker.results.preview import Preview
+
 from .changes import withheld_in
 
 

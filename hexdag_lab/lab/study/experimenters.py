@@ -16,17 +16,18 @@ from contextlib import contextmanager, suppress
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import HexdagError, Refused, StoreUnavailable
-from ...core.base.safe_text import safe_line
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.experiments import halted
-from ...core.machine.studies.opening import extended_terms, opened
-from ...core.machine.studies.state import CONTROL_WAIT, StudyState
-from ...core.votes.agent import Seat
-from ...runtime.journal import store_schema
-from ...worker.failures import message_of
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.experiments import halted
+from hexdag_lab.core.machine.studies.opening import extended_terms, opened
+from hexdag_lab.core.machine.studies.state import CONTROL_WAIT, StudyState
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.worker.failures import message_of
+
 from .built_in import BuiltInExperiments
 from .study import Study
 from .turns import built_in_teammates, gives_way, slots_for_each

@@ -9,15 +9,15 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from ...core.base.wording import listed
-from ...core.dag.code.source.text_nodes import full_source
-from ...core.machine.state import RunState
-from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
-from ...core.runs.sandbox import Sandbox, with_reading
-from ...core.studies.terms import StudyTerms
-from ...worker.files.stamps import Disk, is_below
-from ...worker.sandbox.access import Readable, lineage
-from ...worker.sandbox.denials import MOST_SIBLINGS, spelled
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.source.text_nodes import full_source
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
+from hexdag_lab.core.runs.sandbox import Sandbox, with_reading
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.worker.files.stamps import Disk, is_below
+from hexdag_lab.worker.sandbox.access import Readable, lineage
+from hexdag_lab.worker.sandbox.denials import MOST_SIBLINGS, spelled
 
 MOST_NAMED = 3  #: files that a sentence lists
 _OF_NAMES = ("listing", "matches")

@@ -12,21 +12,21 @@ from collections.abc import Callable, Container, Mapping
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
-from ...core.base.encoding import text_of
-from ...core.base.errors import SchemaError
-from ...core.dag.code.identity.content_digest import scope_of
-from ...core.dag.code.identity.reached_names import as_written
-from ...core.dag.code.proposed_text.parsing import checked_tree, unfenced
-from ...core.dag.code.references import cells_of, module_of, plain_function
-from ...core.dag.code.source.capture import definitions_of
-from ...core.dag.code.source.definitions import Definition, GlobalName, file_text, import_of, needed
-from ...core.dag.code.source.text_nodes import distinct_sources, undecorated
-from ...core.dag.code.syntax import names_in
-from ...core.dag.node import Node, NodeSpec, as_defined
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.withheld import Withheld
-from ..source_change import home_module
+from hexdag_lab.core.base.encoding import text_of
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.identity.content_digest import scope_of
+from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.proposed_text.parsing import checked_tree, unfenced
+from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
+from hexdag_lab.core.dag.code.source.capture import definitions_of
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, file_text, import_of, needed
+from hexdag_lab.core.dag.code.source.text_nodes import distinct_sources, undecorated
+from hexdag_lab.core.dag.code.syntax import names_in
+from hexdag_lab.core.dag.node import Node, NodeSpec, as_defined
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.withheld import Withheld
+from hexdag_lab.lab.source_change import home_module
 
 NodeIdea = str | Callable[..., Any] | NodeSpec
 """The new code of a node."""

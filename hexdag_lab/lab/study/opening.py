@@ -6,20 +6,21 @@ import time
 from collections.abc import Iterable
 from contextlib import suppress
 
-from ...agents import Agent, name_of
-from ...core.base.errors import NotAllowed, Refused
-from ...core.base.safe_text import safe, safe_line
-from ...core.dag.changeset import Changeset
-from ...core.machine import messages as ms
-from ...core.machine.studies.control import describe_control
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.requests import proposals_of
-from ...core.machine.studies.state import CONTROL_WAIT
-from ...core.votes.agent import Role
-from ..agents.invitation import seat_guests
-from ..agents.seats import seated
-from ..connection.connection import Connection
-from ..proposal import submit
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.studies.control import describe_control
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.requests import proposals_of
+from hexdag_lab.core.machine.studies.state import CONTROL_WAIT
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.lab.agents.invitation import seat_guests
+from hexdag_lab.lab.agents.seats import seated
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.proposal import submit
+
 from .experimenters import keep_experimenting
 from .study import Study, studies_of
 from .terms import StudyRequest, terms_for

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...agents import Agent, name_of
-from ...core.studies.reviewers import BUILT_IN, RULES
-from ...core.votes.advice import Reviewer
-from ...core.votes.agent import Seat
-from ...runtime.agents.agent_runner import Functions
-from ..agents.seats import stored_function
-from ..connection.connection import Connection
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.studies.reviewers import BUILT_IN, RULES
+from hexdag_lab.core.votes.advice import Reviewer
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.lab.agents.seats import stored_function
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.runtime.agents.agent_runner import Functions
 
 
 def check_reviewers(given: Iterable[Agent | str] | Agent | None) -> tuple[Agent | str, ...]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from math import ceil
 
-from ...core.machine.studies.state import StudyState
-from ...core.studies.file_plan import SHORT_SEARCH
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.studies.file_plan import SHORT_SEARCH
 
 NIGHT = 8 * 3600.0  #: seconds, if nobody waits for the study
 MIN_FITS = 5  #: how often the unchanged cells could run in a short search

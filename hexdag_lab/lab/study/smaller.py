@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...core.base.errors import DagError, Refused
-from ...core.base.wording import listed
-from ...core.dag.cells import CELLS
-from ...core.dag.regions import RegionKey, RegionTexts, edited_regions, regions_in
-from ...core.evidence.proposed_parts import ProposedPart
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.runs.change_summary import ChangeSummary, FeatureChange, ModelChange
-from ...core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
-from ..connection.connection import Connection
-from ..pull.region_merge import carry_over
+from hexdag_lab.core.base.errors import DagError, Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import RegionKey, RegionTexts, edited_regions, regions_in
+from hexdag_lab.core.evidence.proposed_parts import ProposedPart
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.runs.change_summary import ChangeSummary, FeatureChange, ModelChange
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.pull.region_merge import carry_over
+
 from .cell_changes import cell_change
 from .experiment import Experiment
 from .step_writer import KeptStep, write_again

@@ -6,15 +6,16 @@ import logging
 import threading
 from collections.abc import Callable, Iterable
 
-from ...agents import HumanAgent
-from ...core.base.errors import HexdagError
-from ...core.dag.catalog import Catalog
-from ...core.machine.state import RunState
-from ...core.studies.terms import parent_of
-from ..connection.connect import LeaderOptions
-from ..connection.connection import Connection
-from ..connection.paths import address_of
-from ..connection.registry import Announcement
+from hexdag_lab.agents import HumanAgent
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab.connection.connect import LeaderOptions
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.paths import address_of
+from hexdag_lab.lab.connection.registry import Announcement
+
 from .experimenters import POLL_INTERVAL, keep_experimenting
 
 _log = logging.getLogger(__name__)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
-from ...core.base import own_agents
-from ...core.dag.regions import RegionTexts
-from ...core.runs.change_summary import ChangeSummary
-from ...core.studies.file_plan import FilePlan
+from hexdag_lab.core.base import own_agents
+from hexdag_lab.core.dag.regions import RegionTexts
+from hexdag_lab.core.runs.change_summary import ChangeSummary
+from hexdag_lab.core.studies.file_plan import FilePlan
+
 from .experiment import Experiment
 
 

@@ -10,50 +10,51 @@ from fractions import Fraction
 from importlib import import_module
 from typing import Any, ClassVar
 
-from ...agents import Agent, name_of
-from ...core.base import screens
-from ...core.base.errors import AlreadyDecided, DagError, HexdagError, NotAllowed, Refused, RunFailed
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.dag.cells import CELLS, cells_in, files_in
-from ...core.dag.changeset import Changeset
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeRef
-from ...core.dag.options import Amount, exact
-from ...core.evidence.digits import margin_of, rounded_pair
-from ...core.evidence.finding import Finding
-from ...core.evidence.proposed_parts import ProposedPart, parts_to_leave_out
-from ...core.evidence.study_note import StudyNote
-from ...core.machine import messages as ms
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.experiments import CONTROL_FAILED, barred, closed, halted
-from ...core.machine.studies.finding import findings_of, noise_of, simplest_of, warnings_of
-from ...core.machine.studies.fits import LACKS_MONEY
-from ...core.machine.studies.idle import why_idle
-from ...core.machine.studies.opening import extended_terms, openings
-from ...core.machine.studies.requests import answer_of, proposals_of
-from ...core.machine.studies.state import StudyState
-from ...core.machine.studies.team import check_invitation
-from ...core.proposals.proposal import Proposal, ProposalState, Request
-from ...core.runs.change_summary import ChangeSummary, unfit_summary
-from ...core.runs.experiment import BASELINE, CONTROL
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import StudyExtension, StudyTerms, describe_count, parent_of
-from ...core.votes.agent import Role
-from ...runtime.artifacts.shipping import Shipping
-from ...runtime.journal import store_schema
-from ...runtime.publish.call_list import CallList
-from ...runtime.publish.feed import Feed
-from ...runtime.publish.run_view import RunView
-from ...worker.results.preview import Preview
-from .. import runs
-from ..connection.connection import Connection
-from ..file_support import file_support
-from ..kernel import public_names
-from ..proposal import ProposalHandle, submit
-from ..tracebacks import short_refusals
-from ..waiting import wait
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import AlreadyDecided, DagError, HexdagError, NotAllowed, Refused, RunFailed
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS, cells_in, files_in
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeRef
+from hexdag_lab.core.dag.options import Amount, exact
+from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.proposed_parts import ProposedPart, parts_to_leave_out
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.experiments import CONTROL_FAILED, barred, closed, halted
+from hexdag_lab.core.machine.studies.finding import findings_of, noise_of, simplest_of, warnings_of
+from hexdag_lab.core.machine.studies.fits import LACKS_MONEY
+from hexdag_lab.core.machine.studies.idle import why_idle
+from hexdag_lab.core.machine.studies.opening import extended_terms, openings
+from hexdag_lab.core.machine.studies.requests import answer_of, proposals_of
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.machine.studies.team import check_invitation
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Request
+from hexdag_lab.core.runs.change_summary import ChangeSummary, unfit_summary
+from hexdag_lab.core.runs.experiment import BASELINE, CONTROL
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms, describe_count, parent_of
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.lab import runs
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.file_support import file_support
+from hexdag_lab.lab.kernel import public_names
+from hexdag_lab.lab.proposal import ProposalHandle, submit
+from hexdag_lab.lab.tracebacks import short_refusals
+from hexdag_lab.lab.waiting import wait
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.publish.call_list import CallList
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.worker.results.preview import Preview
+
 from .builders import ChangeBuilder, Submission, builder_for
 from .experiment import Experiment, send_to_study, speaker
 from .ideas import NodeIdea

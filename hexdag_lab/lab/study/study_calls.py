@@ -6,18 +6,18 @@ from collections.abc import Collection
 from dataclasses import replace
 from fractions import Fraction
 
-from ...core.base.frozen import FrozenDict
-from ...core.machine.model_calls.estimates import one_pass
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.model_calls.passes import pass_of_result
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.scope import chain
-from ...core.runs.sandbox import MIN_DIFFERENCES, Measure
-from ...core.studies.terms import StudyCalls, StudyTerms
-from ...runtime.publish.call_list import CallList
-from ...runtime.publish.item_list import ReadBatch
-from ...runtime.publish.run_view import RunView, why_private
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.model_calls.estimates import one_pass
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.model_calls.passes import pass_of_result
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.scope import chain
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES, Measure
+from hexdag_lab.core.studies.terms import StudyCalls, StudyTerms
+from hexdag_lab.runtime.publish.call_list import CallList
+from hexdag_lab.runtime.publish.item_list import ReadBatch
+from hexdag_lab.runtime.publish.run_view import RunView, why_private
 
 
 def calls_for(state: RunState, terms: StudyTerms, limit: Fraction) -> StudyCalls:

@@ -13,39 +13,40 @@ from fractions import Fraction
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...agents import Agent
-from ...core.base.errors import HexdagError, Refused
-from ...core.base.frozen import FrozenDict
-from ...core.base.wording import listed
-from ...core.dag.code.lookups import modules_imported
-from ...core.dag.code.own_code import THIS, package_of
-from ...core.dag.code.source.capture import SECRET
-from ...core.dag.code.source.definitions import Definition, NodeSource, SourceTable
-from ...core.dag.code.source.text_nodes import full_source
-from ...core.dag.code.syntax import body_of
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec, part_of
-from ...core.evidence.finding import Finding, doubt, exposure, failed, remark
-from ...core.evidence.study_note import StudyNote
-from ...core.machine.budget.item_costs import expected_cost
-from ...core.machine.execution.attempts import capable
-from ...core.machine.state import RunState
-from ...core.machine.studies.holdout import overruled, weak_spots
-from ...core.machine.studies.opening import basis_of, openings, unready
-from ...core.machine.studies.progress import NEVER
-from ...core.machine.studies.scope import chain, unfit_graph
-from ...core.machine.studies.withheld import Withheld
-from ...core.runs.metrics import Direction, better, direction_of, named_direction
-from ...core.runs.sandbox import Measure, Sandbox
-from ...core.runs.value import Kept
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyCalls, StudyTerms, study_id
-from ...runtime.publish.run_view import RunView
-from ...worker.results import values
-from ...worker.sandbox.access import Readable
-from ..connection.connection import Connection
-from ..file_check import checked_state
-from ..results import remake_lost
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.lookups import modules_imported
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.dag.code.source.capture import SECRET
+from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, SourceTable
+from hexdag_lab.core.dag.code.source.text_nodes import full_source
+from hexdag_lab.core.dag.code.syntax import body_of
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec, part_of
+from hexdag_lab.core.evidence.finding import Finding, doubt, exposure, failed, remark
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.machine.budget.item_costs import expected_cost
+from hexdag_lab.core.machine.execution.attempts import capable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.holdout import overruled, weak_spots
+from hexdag_lab.core.machine.studies.opening import basis_of, openings, unready
+from hexdag_lab.core.machine.studies.progress import NEVER
+from hexdag_lab.core.machine.studies.scope import chain, unfit_graph
+from hexdag_lab.core.machine.studies.withheld import Withheld
+from hexdag_lab.core.runs.metrics import Direction, better, direction_of, named_direction
+from hexdag_lab.core.runs.sandbox import Measure, Sandbox
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyCalls, StudyTerms, study_id
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.file_check import checked_state
+from hexdag_lab.lab.results import remake_lost
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.worker.results import values
+from hexdag_lab.worker.sandbox.access import Readable
+
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .built_in import BuiltInExperiments
 from .file_warnings import closed_files, open_labels
@@ -335,7 +336,7 @@ def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
 
 
 def _not_plain(view: RunView, name: str) -> str:
-    from ...worker.results import plain
+    from hexdag_lab.worker.results import plain
 
     if view.state.nodes[name].result is None:
         return ""

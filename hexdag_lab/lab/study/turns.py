@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from math import ceil
 
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
 
 HEAD_START = 0.25  #: the share of the experiments that an agent may use before its teammates have a first result
 WIDE_HEAD_START = 0.5  #: the same on a cluster, which would stand idle meanwhile

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ...core.base.errors import NotAllowed, Refused
-from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import is_built_in, study_of
-from ...core.machine.studies.progress import progress
-from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import is_built_in, study_of
+from hexdag_lab.core.machine.studies.progress import progress
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.lab.connection.connection import Connection
 
 RULE = "rows"
 
@@ -59,8 +59,8 @@ def may_read_rows(state: RunState, agent: str) -> bool:
 
 def find_wrong_rows(connection: Connection, state: RunState, record: ExperimentRecord) -> WrongRows:
     """Return the wrong rows of an experiment. Raises `Refused` if they are withheld or not known."""
-    from ..scored_rows.of_studies import rows_of_fit, why_withheld_in  # NumPy is slow to load
-    from ..scored_rows.tracing import wrong_rows_of
+    from hexdag_lab.lab.scored_rows.of_studies import rows_of_fit, why_withheld_in  # NumPy is slow to load
+    from hexdag_lab.lab.scored_rows.tracing import wrong_rows_of
 
     study = study_of(state)
     objective = study.terms.objective

@@ -9,25 +9,31 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, StoreUnavailable
-from ...core.base.wording import size
-from ...core.machine.execution.pruning import blobs_in, has_pruned_inputs, prunable
-from ...core.machine.state import RunState
-from ...core.machine.studies.file_data import prunable_data
-from ...core.studies.terms import is_study, parent_of
-from ...runtime.artifacts.results import being_stored
-from ...runtime.follower import Remote
-from ...runtime.journal import store_schema
-from ...runtime.journal.blob_collection import GRACE, names_in_histories, names_in_run, names_outside_runs, swept
-from ...runtime.journal.journal import Damaged
-from ...runtime.journal.run_list import deletions, listed_runs
-from ...runtime.leader.housekeeping import without_leader
-from ...runtime.stores import owner_id
-from ..connection.blob_users import sqlite_path
-from ..connection.connection import Connection
-from ..connection.storage import LabStorage, sharing_with
-from ..run_index import run_rows
-from ..waiting import answer
+from hexdag_lab.core.base.errors import Refused, StoreUnavailable
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.machine.execution.pruning import blobs_in, has_pruned_inputs, prunable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.file_data import prunable_data
+from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.lab.connection.blob_users import sqlite_path
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.lab.connection.storage import LabStorage, sharing_with
+from hexdag_lab.lab.run_index import run_rows
+from hexdag_lab.lab.waiting import answer
+from hexdag_lab.runtime.artifacts.results import being_stored
+from hexdag_lab.runtime.follower import Remote
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.blob_collection import (
+    GRACE,
+    names_in_histories,
+    names_in_run,
+    names_outside_runs,
+    swept,
+)
+from hexdag_lab.runtime.journal.journal import Damaged
+from hexdag_lab.runtime.journal.run_list import deletions, listed_runs
+from hexdag_lab.runtime.leader.housekeeping import without_leader
+from hexdag_lab.runtime.stores import owner_id
 
 STORED_WITHIN = 30.0  #: seconds to wait for results that workers are still writing
 SETTLE = 2.0  #: seconds in which a process that has written a value also sends its command

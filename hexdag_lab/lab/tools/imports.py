@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import ModuleType
 from typing import Any
 
-from ...core.base.errors import DuplicateNode, SchemaError
-from ...core.dag.dag import Dag
-from ...core.dag.node import Node, NodeSpec, name_of
-from ...core.dag.structure.levels import post_order
-from ...pickling.pickler import dumps
+from hexdag_lab.core.base.errors import DuplicateNode, SchemaError
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import Node, NodeSpec, name_of
+from hexdag_lab.core.dag.structure.levels import post_order
+from hexdag_lab.pickling.pickler import dumps
 
 _UNFIT = re.compile(r"[^\w-]")
 LONGEST = 100  #: characters of a node's name, before a number that tells it from others

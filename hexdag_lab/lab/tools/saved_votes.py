@@ -5,15 +5,15 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-from ...core.base.errors import LabInUse
-from ...core.machine import messages as ms
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...core.votes.ballot import Choice
-from ...core.votes.signed import LIFETIME
-from ...runtime.leader.saved_commands import decide_saved, saved_commands
-from ...runtime.stores import owner_id
-from ..connection.connection import Connection
+from hexdag_lab.core.base.errors import LabInUse
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.signed import LIFETIME
+from hexdag_lab.lab.connection.connection import Connection
+from hexdag_lab.runtime.leader.saved_commands import decide_saved, saved_commands
+from hexdag_lab.runtime.stores import owner_id
 
 
 def count_saved_votes(connection: Connection, run: str, by: str) -> bool:

@@ -9,23 +9,23 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import NotAllowed, SchemaError, StoreUnavailable
-from ...core.votes.signed import Proof
-from ...ports import Store, StoreAway
-from ...runtime.journal import store_schema
-from ...runtime.journal.agent_keys import public_half
-from ...runtime.journal.audit import AuditReport, audited
-from ...runtime.journal.file_journal import HistoryEntry, present_path, read_index
-from ...runtime.journal.file_journal_copy import audit_history
-from ...runtime.journal.hash_chain import packed_head, unpacked_head
-from ...runtime.journal.hmac_key import HmacKey
-from ...runtime.stores import open_store
-from ...text_files import read_text
-from ..connection.blob_place import BlobPlace, initial_blobs
-from ..connection.blob_users import sqlite_path
-from ..connection.paths import home_of, key_of
-from ..connection.storage import LabStorage as LabStorage
-from ..connection.storage import sharing_with
+from hexdag_lab.core.base.errors import NotAllowed, SchemaError, StoreUnavailable
+from hexdag_lab.core.votes.signed import Proof
+from hexdag_lab.lab.connection.blob_place import BlobPlace, initial_blobs
+from hexdag_lab.lab.connection.blob_users import sqlite_path
+from hexdag_lab.lab.connection.paths import home_of, key_of
+from hexdag_lab.lab.connection.storage import LabStorage as LabStorage
+from hexdag_lab.lab.connection.storage import sharing_with
+from hexdag_lab.ports import Store, StoreAway
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.agent_keys import public_half
+from hexdag_lab.runtime.journal.audit import AuditReport, audited
+from hexdag_lab.runtime.journal.file_journal import HistoryEntry, present_path, read_index
+from hexdag_lab.runtime.journal.file_journal_copy import audit_history
+from hexdag_lab.runtime.journal.hash_chain import packed_head, unpacked_head
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.stores import open_store
+from hexdag_lab.text_files import read_text
 
 
 @asynccontextmanager

@@ -8,9 +8,10 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..recorder import CallEnd, MadeResponse, done_future, recording
-from ..request import ModelRequest
-from ..response import ResponseReader
+from hexdag_lab.model_calls.recorder import CallEnd, MadeResponse, done_future, recording
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.response import ResponseReader
+
 from .line import BrokerLine
 
 

@@ -10,7 +10,7 @@ import json
 import socket
 from contextlib import suppress
 
-from ..formats.format import Json, as_object
+from hexdag_lab.model_calls.formats.format import Json, as_object
 
 MAX_FRAME = 100 * 10**6  #: bytes
 _LENGTH = 4

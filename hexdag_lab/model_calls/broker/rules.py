@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
 
-from ...core.base.field_types import brief
-from ...core.runs.model_calls import ModelRoute
-from ..formats.format import ApiFormat, Json
-from ..receipts import options_of
-from ..request import ModelRequest
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.model_calls.formats.format import ApiFormat, Json
+from hexdag_lab.model_calls.receipts import options_of
+from hexdag_lab.model_calls.request import ModelRequest
 
 MAX_DEPTH = 20  #: of content; real requests have five levels
 

@@ -13,16 +13,17 @@ from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import urlencode
 
-from ...core.base.field_types import encodable
-from ...core.base.secrets import masked_known
-from ...core.runs.model_calls import ModelRoute
-from .. import tap
-from ..exchange import wait
-from ..formats.format import MAX_TOKENS, Json, as_object, as_text, first_count
-from ..receipts import is_key_of
-from ..recorder import CallEnd, MadeResponse, Recorder, RetriesStopped, recording
-from ..request import MIN_SECRET_LENGTH, ModelRequest, is_stand_in
-from ..response import ResponseReader, read_response
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.model_calls.formats.format import MAX_TOKENS, Json, as_object, as_text, first_count
+from hexdag_lab.model_calls.receipts import is_key_of
+from hexdag_lab.model_calls.recorder import CallEnd, MadeResponse, Recorder, RetriesStopped, recording
+from hexdag_lab.model_calls.request import MIN_SECRET_LENGTH, ModelRequest, is_stand_in
+from hexdag_lab.model_calls.response import ResponseReader, read_response
+
 from .line import BrokerLine
 from .rules import find_route, objection_to
 

@@ -9,9 +9,9 @@ from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 from typing import NamedTuple
 
-from ...core.runs.pacing import RateRefusal
-from ..failures import ALIBABA_TOKENS, is_denied
-from ..response import ResponseReader
+from hexdag_lab.core.runs.pacing import RateRefusal
+from hexdag_lab.model_calls.failures import ALIBABA_TOKENS, is_denied
+from hexdag_lab.model_calls.response import ResponseReader
 
 MAX_WAIT = 120.0  #: seconds; a longer one is for a quota, and not for a rate
 MAX_CREDIBLE = 32 * 86_400.0  #: seconds; a longer wait is taken for a mistake

@@ -18,13 +18,14 @@ from itertools import count
 from queue import Empty, SimpleQueue
 from typing import Literal, Protocol
 
-from ...core.runs.model_calls import CallReport, Grants
-from ...core.runs.pacing import PaceTarget, RateRefusal, SendSlots, SlotRequest
-from ...step_tickets import Activity
-from ..receipts import BYTES_IN_TOKEN, name_for_journal
-from ..recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
-from ..request import ModelRequest
-from ..response import read_response
+from hexdag_lab.core.runs.model_calls import CallReport, Grants
+from hexdag_lab.core.runs.pacing import PaceTarget, RateRefusal, SendSlots, SlotRequest
+from hexdag_lab.model_calls.receipts import BYTES_IN_TOKEN, name_for_journal
+from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.response import read_response
+from hexdag_lab.step_tickets import Activity
+
 from .limits import read_refusal
 from .queue import MAX_SILENCE, QueuedCall, SendQueue
 

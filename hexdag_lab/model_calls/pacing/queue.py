@@ -7,7 +7,8 @@ from dataclasses import dataclass, replace
 from math import inf
 from typing import Generic, TypeVar
 
-from ...core.runs.pacing import NO_SLOT, PaceTarget, RateRefusal, SendSlots, SlotRequest
+from hexdag_lab.core.runs.pacing import NO_SLOT, PaceTarget, RateRefusal, SendSlots, SlotRequest
+
 from .rule import WINDOW
 from .scatter import RefusalScatter
 

@@ -8,7 +8,7 @@ from math import inf
 from random import Random
 from typing import NamedTuple
 
-from ...core.runs.pacing import NO_SLOT, RateRefusal, SendSlots, SlotRequest
+from hexdag_lab.core.runs.pacing import NO_SLOT, RateRefusal, SendSlots, SlotRequest
 
 FIRST_RATE, MIN_RATE, MAX_RATE = 16.0, 1 / 60, 5000.0  #: calls a second
 CUT, DEEPEST_CUT = 0.85, 0.4  #: what a refusal leaves of the rate

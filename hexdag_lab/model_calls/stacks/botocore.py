@@ -6,8 +6,9 @@ from functools import wraps
 from importlib import import_module
 from typing import Any
 
-from ..exchange import BlockingResponse, TappedCall, exchange
-from ..recorder import current_recorder, recording
+from hexdag_lab.model_calls.exchange import BlockingResponse, TappedCall, exchange
+from hexdag_lab.model_calls.recorder import current_recorder, recording
+
 from .requests import RawResponse, chunks_of, headers_of
 
 

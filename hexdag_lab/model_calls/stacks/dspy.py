@@ -7,8 +7,15 @@ from functools import wraps
 from http.client import responses
 from typing import Any
 
-from ..exchange import CONTENT_HEADERS, AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
-from ..recorder import current_recorder
+from hexdag_lab.model_calls.exchange import (
+    CONTENT_HEADERS,
+    AsyncResponse,
+    BlockingResponse,
+    TappedCall,
+    exchange,
+    exchange_async,
+)
+from hexdag_lab.model_calls.recorder import current_recorder
 
 
 def hook_dspy(transports: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import wraps
 from typing import Any
 
-from ..recorder import current_recorder
+from hexdag_lab.model_calls.recorder import current_recorder
 
 
 def hook_google_genai(api_client: Any) -> None:

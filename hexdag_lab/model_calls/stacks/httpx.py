@@ -7,9 +7,17 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial, wraps
 from typing import Any
 
-from ..exchange import CONTENT_HEADERS, AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
-from ..formats import format_of
-from ..recorder import Recorder, current_recorder, recording
+from hexdag_lab.model_calls.exchange import (
+    CONTENT_HEADERS,
+    AsyncResponse,
+    BlockingResponse,
+    TappedCall,
+    exchange,
+    exchange_async,
+)
+from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.recorder import Recorder, current_recorder, recording
+
 from .uncounted import note_if_paid, paid_endpoint
 
 _IN_PROCESS = ("MockTransport", "ASGITransport", "WSGITransport")

@@ -9,9 +9,9 @@ from http.client import responses
 from typing import Any
 from urllib.parse import urlsplit
 
-from ..exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
-from ..formats import format_of
-from ..recorder import current_recorder, recording
+from hexdag_lab.model_calls.exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
+from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.recorder import current_recorder, recording
 
 CHUNK_BYTES = 65_536
 SMALL_CHUNK_BYTES = 512  #: as in `iter_lines`, for a urllib3 that waits until a chunk is full

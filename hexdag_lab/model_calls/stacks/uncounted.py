@@ -7,7 +7,7 @@ from functools import wraps
 from typing import Any, Protocol, runtime_checkable
 from urllib.parse import urlsplit
 
-from ..recorder import current_recorder
+from hexdag_lab.model_calls.recorder import current_recorder
 
 #: Only the APIs of models have these paths, so they count at any host.
 _MODEL_PATH = re.compile(

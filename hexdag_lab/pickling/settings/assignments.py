@@ -21,10 +21,11 @@ from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, ClassVar, NamedTuple
 
-from ...core.base.thread_frames import innermost_frames, stack_from
-from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.own_code import THIS, is_library_file
-from ...core.runs.settings import SettingPlace
+from hexdag_lab.core.base.thread_frames import innermost_frames, stack_from
+from hexdag_lab.core.dag.code.identity.clients.history import texts_of
+from hexdag_lab.core.dag.code.own_code import THIS, is_library_file
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from . import effects
 from .call_state import SETTER
 from .effects import CALLED, COMPUTED, Chain, CodeEffects

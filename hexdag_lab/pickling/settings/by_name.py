@@ -9,7 +9,8 @@ from typing import Any
 
 import cloudpickle
 
-from ...core.runs.settings import SettingPlace
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from .assignments import Assignments
 from .library_globals import home_of, imported, is_library, is_rebound
 from .origins import NameOrigins

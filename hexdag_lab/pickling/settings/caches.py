@@ -11,9 +11,10 @@ import sys
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
-from ...core.dag.code.identity.clients.history import changes_in, texts_of, top_level_of
-from ...core.dag.code.syntax import Function, name_nodes
-from ...core.runs.settings import SettingPlace
+from hexdag_lab.core.dag.code.identity.clients.history import changes_in, texts_of, top_level_of
+from hexdag_lab.core.dag.code.syntax import Function, name_nodes
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from .call_state import SETTER
 from .effects import lazy_names
 from .library_globals import is_vendored

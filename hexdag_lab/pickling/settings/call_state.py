@@ -13,7 +13,8 @@ from itertools import islice
 from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
-from ...core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.own_code import package_of
+
 from .values import attributes_of, is_plain
 
 #: Not `register` or `init`: what an import has registered, or a started service, would not come back.

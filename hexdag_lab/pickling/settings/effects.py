@@ -11,9 +11,10 @@ from itertools import filterfalse
 from types import CodeType
 from typing import NamedTuple
 
-from ...core.dag.code.identity.clients.history import top_level_of
-from ...core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
-from ...core.runs.settings import PathStep, SettingPlace
+from hexdag_lab.core.dag.code.identity.clients.history import top_level_of
+from hexdag_lab.core.dag.code.syntax import Function, body_of, name_nodes, run_at_once
+from hexdag_lab.core.runs.settings import PathStep, SettingPlace
+
 from .call_state import SETTER
 
 CALLED = "()"  #: the step of a call without arguments, as in `get_settings().dry_run`

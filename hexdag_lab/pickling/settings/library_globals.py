@@ -13,8 +13,9 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from ...core.dag.code.own_code import THIS, is_installed, package_of
-from ...core.runs.settings import SettingPlace
+from hexdag_lab.core.dag.code.own_code import THIS, is_installed, package_of
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from .values import MISSING, attributes_of, read
 
 _MADE = re.compile(r"^(\w+)(?: *:[^=\n]+)? *= *[\w.]+\(", re.MULTILINE)

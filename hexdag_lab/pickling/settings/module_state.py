@@ -20,10 +20,11 @@ from types import ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.own_code import is_own
-from ...core.dag.code.syntax import body_of, run_at_once
-from ...core.runs.settings import PathStep, SettingPlace
+from hexdag_lab.core.dag.code.identity.clients.history import texts_of
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.dag.code.syntax import body_of, run_at_once
+from hexdag_lab.core.runs.settings import PathStep, SettingPlace
+
 from .effects import lazy_names
 from .library_globals import is_vendored
 from .values import CONTAINERS, MAX_PARTS, MISSING, SCALARS, attributes_of, is_plain, read, secrets_in, write

@@ -10,9 +10,10 @@ from importlib.util import resolve_name
 from types import FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
-from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.own_code import THIS
-from ...core.runs.settings import PathStep, SettingPlace
+from hexdag_lab.core.dag.code.identity.clients.history import texts_of
+from hexdag_lab.core.dag.code.own_code import THIS
+from hexdag_lab.core.runs.settings import PathStep, SettingPlace
+
 from . import effects
 from .effects import CALLED, COMPUTED, MODULE, Chain
 from .library_globals import home_of, is_library

@@ -8,9 +8,10 @@ import sys
 from logging import Logger
 from types import FunctionType, MethodType
 
-from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.own_code import THIS, package_of
-from ...core.runs.settings import SettingPlace
+from hexdag_lab.core.dag.code.identity.clients.history import texts_of
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.runs.settings import SettingPlace
+
 from . import effects
 from .call_state import SETTER
 from .effects import CALLED, Chain

@@ -10,7 +10,7 @@ import ast
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from ...core.dag.code.syntax import Function
+from hexdag_lab.core.dag.code.syntax import Function
 
 
 class ValueFlows:

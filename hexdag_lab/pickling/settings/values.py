@@ -11,8 +11,8 @@ from pathlib import PosixPath, WindowsPath
 from types import ModuleType
 from typing import Any
 
-from ...core.base.secrets import has_key_or_login, is_named_secret
-from ...core.runs.settings import PathStep, SettingPlace
+from hexdag_lab.core.base.secrets import has_key_or_login, is_named_secret
+from hexdag_lab.core.runs.settings import PathStep, SettingPlace
 
 MISSING: Any = object()
 MAX_PARTS = 2000  #: of a plain value; a larger one is data

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from ...core.evidence.finding import Finding
-from ..facts.checked_run import CheckedRun
-from ..facts.result import FixHint
-from ..facts.variant import Suspicion
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.facts.variant import Suspicion
+
 from . import (
     beats_guessing,
     chosen_on_test,

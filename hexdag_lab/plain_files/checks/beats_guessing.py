@@ -7,15 +7,15 @@ from statistics import mean
 
 import numpy as np
 
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.finding import Finding, caution, not_run, passed
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.main_score import MeasuredScore, measure_main
-from ..facts.scoring import Scoring, class_indicators, needs_probabilities
-from ..facts.uncertainty import fold_values, noise_against
-from ..rows.labels import Array, are_equal, as_array, codes_of
-from ..running.first_run.her_number import are_close
-from ..running.tracing.outputs import follows_from, is_output
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.main_score import MeasuredScore, measure_main
+from hexdag_lab.plain_files.facts.scoring import Scoring, class_indicators, needs_probabilities
+from hexdag_lab.plain_files.facts.uncertainty import fold_values, noise_against
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, codes_of
+from hexdag_lab.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.plain_files.running.tracing.outputs import follows_from, is_output
 
 CHECK = "beats_guessing"
 MIN_LEAD = 1.5  #: in standard errors. A stricter test would warn of many a weak model on few rows

@@ -9,17 +9,18 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ...core.dag.code.slicing import bound_by, changed_by, read_by
-from ...core.evidence.finding import Finding, caution, not_run, passed
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.model_outputs import ModelOutputs, are_same
-from ..facts.run_rows import rows_of
-from ..facts.scoring import Scoring
-from ..rows.labels import Array, are_alike, as_array, codes_of, columns_like, length
-from ..rows.tables import column_names
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.models import predictor_of
-from ..running.tracing.trace import SeenScore
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, read_by
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.model_outputs import ModelOutputs, are_same
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.scoring import Scoring
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, as_array, codes_of, columns_like, length
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.models import predictor_of
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+
 from .label_leak import has_test_labels
 
 TriedSetting = Literal["settings", "models", "sets of features", "thresholds", "rounds"]

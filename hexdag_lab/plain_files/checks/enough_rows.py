@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.evidence.digits import rounded, rounded_as_printed
-from ...core.evidence.finding import Finding, caution, doubt, not_run, passed, remark
-from ...worker.scores.score import FEWEST_OF_A_CLASS
-from ..facts.checked_run import CheckedRun
-from ..facts.main_score import MeasuredScore, measure_main
-from ..facts.uncertainty import count_rows
-from ..rows.labels import codes_of
+from hexdag_lab.core.evidence.digits import rounded, rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, caution, doubt, not_run, passed, remark
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.main_score import MeasuredScore, measure_main
+from hexdag_lab.plain_files.facts.uncertainty import count_rows
+from hexdag_lab.plain_files.rows.labels import codes_of
+from hexdag_lab.worker.scores.score import FEWEST_OF_A_CLASS
+
 from .beats_guessing import score_guesses
 
 CHECK = "enough_rows"

@@ -9,19 +9,23 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding, caution, not_run, passed
-from ..facts.changed_labels import LABEL_UNITS, find_changed_labels
-from ..facts.checked_run import CheckedRun, leads_to
-from ..facts.label_conditions import count_unexplained_drops, find_drops_by_label, stand_for_missing
-from ..facts.origins import Origins
-from ..facts.run_rows import rows_of
-from ..facts.sides import Sides
-from ..rows.labels import Array, determines, length, take
-from ..rows.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_of, spread_rows
-from ..rows.tables import column_names
-from ..running.tracing.data_flow import SeenFilter
-from ..running.tracing.trace import Trace
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed
+from hexdag_lab.plain_files.facts.changed_labels import LABEL_UNITS, find_changed_labels
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, leads_to
+from hexdag_lab.plain_files.facts.label_conditions import (
+    count_unexplained_drops,
+    find_drops_by_label,
+    stand_for_missing,
+)
+from hexdag_lab.plain_files.facts.origins import Origins
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.labels import Array, determines, length, take
+from hexdag_lab.plain_files.rows.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_of, spread_rows
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFilter
+from hexdag_lab.plain_files.running.tracing.trace import Trace
 
 MIN_VALUES = 20  #: of a label that is an amount. To drop a class is to ask another question
 MAX_CLASSES = MIN_VALUES

@@ -6,14 +6,14 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from ...core.evidence.finding import Finding, caution, not_run, passed, remark
-from ..facts.checked_run import CheckedRun
-from ..facts.run_rows import rows_of
-from ..facts.transformer_flow import Transform, TransformerFlow, fitted_afresh, is_stateless
-from ..facts.variant import Suspicion, Variant
-from ..rows.labels import length, take
-from ..running.splitters import Splitter
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed, remark
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.transformer_flow import Transform, TransformerFlow, fitted_afresh, is_stateless
+from hexdag_lab.plain_files.facts.variant import Suspicion, Variant
+from hexdag_lab.plain_files.rows.labels import length, take
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
 
 CHECK = "fitted_before_split"
 ADVICE = "fit it on the training rows only, for example as a step of a Pipeline"

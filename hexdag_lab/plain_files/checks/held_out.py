@@ -10,18 +10,18 @@ from dataclasses import replace
 
 import numpy as np
 
-from ...core.dag.code.slicing import bound_by, read_by
-from ...core.evidence.finding import Finding, caution, failed, not_run, passed
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.merging import distinct
-from ..facts.mismatches import metric_of
-from ..facts.run_rows import RunRows, rows_of
-from ..facts.scoring import needs_probabilities
-from ..facts.sides import Sides
-from ..rows.labels import are_equal, as_array, length
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.models import predictor_of
-from ..running.tracing.trace import Division
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.evidence.finding import Finding, caution, failed, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.merging import distinct
+from hexdag_lab.plain_files.facts.mismatches import metric_of
+from hexdag_lab.plain_files.facts.run_rows import RunRows, rows_of
+from hexdag_lab.plain_files.facts.scoring import needs_probabilities
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.labels import are_equal, as_array, length
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.models import predictor_of
+from hexdag_lab.plain_files.running.tracing.trace import Division
 
 _HOLD_OUT = (
     "hold test rows out before the fit, and score those: the latest rows, whole groups, "

@@ -7,20 +7,20 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.dag.cells import Place
-from ...core.evidence.finding import Finding, caution, failed, not_run, passed
-from ..facts import label_forms, windows
-from ..facts.checked_run import CheckedRun
-from ..facts.merging import distinct
-from ..facts.model_columns import MAX_SAMPLE_ROWS, ModelColumns
-from ..facts.origins import Assignment, Origins
-from ..facts.run_rows import rows_of
-from ..facts.sides import Sides
-from ..rows.labels import Array, are_alike, codes_of, determines
-from ..rows.rows import frame_of, numbers_of, spread_rows
-from ..rows.tables import column_names
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import Finding, caution, failed, not_run, passed
+from hexdag_lab.plain_files.facts import label_forms, windows
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.merging import distinct
+from hexdag_lab.plain_files.facts.model_columns import MAX_SAMPLE_ROWS, ModelColumns
+from hexdag_lab.plain_files.facts.origins import Assignment, Origins
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, codes_of, determines
+from hexdag_lab.plain_files.rows.rows import frame_of, numbers_of, spread_rows
+from hexdag_lab.plain_files.rows.tables import column_names
 
 MAX_MODELS = 6
 MAX_NAMED = 5

@@ -14,19 +14,27 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.dag.code.secrets import masked_code
-from ...core.evidence.finding import Finding, failed, not_run, passed, remark
-from ..facts.checked_run import CheckedRun, leads_to
-from ..facts.merging import distinct
-from ..facts.model_columns import MAX_REFIT_SECONDS, ModelColumns, refitted_score
-from ..facts.origins import Origins
-from ..facts.run_rows import rows_of
-from ..facts.sides import Sides
-from ..rows.labels import Array, are_alike, as_array, length, take
-from ..rows.rows import are_among, frame_of, has_rows, hash_rows, is_linear, numbers_of, spread_rows
-from ..running.execution.generators import generator_states, restore_generators
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.finding import Finding, failed, not_run, passed, remark
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, leads_to
+from hexdag_lab.plain_files.facts.merging import distinct
+from hexdag_lab.plain_files.facts.model_columns import MAX_REFIT_SECONDS, ModelColumns, refitted_score
+from hexdag_lab.plain_files.facts.origins import Origins
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, as_array, length, take
+from hexdag_lab.plain_files.rows.rows import (
+    are_among,
+    frame_of,
+    has_rows,
+    hash_rows,
+    is_linear,
+    numbers_of,
+    spread_rows,
+)
+from hexdag_lab.plain_files.running.execution.generators import generator_states, restore_generators
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
 
 FIX_ABOVE_SPLIT = "move that step below the split, and let it use only the training rows"
 _FIX_WITHIN_FOLDS = "make that step and the model a Pipeline, so that each fold fits it again"

@@ -9,24 +9,28 @@ from typing import Any
 
 import numpy as np
 
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.finding import Finding, caution, failed, not_run, passed
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.mismatches import ArgumentMistake, find_feature, find_other_rows
-from ..facts.model_outputs import ModelOutputs
-from ..facts.result import FixHint, FixKind
-from ..facts.scoring import RANKING_METRICS, Scoring, needs_probabilities, positive_column
-from ..facts.stale_predictions import find_stale_predictions, find_stale_validation, find_stray_score
-from ..facts.wrong_values import (
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, caution, failed, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.mismatches import ArgumentMistake, find_feature, find_other_rows
+from hexdag_lab.plain_files.facts.model_outputs import ModelOutputs
+from hexdag_lab.plain_files.facts.result import FixHint, FixKind
+from hexdag_lab.plain_files.facts.scoring import RANKING_METRICS, Scoring, needs_probabilities, positive_column
+from hexdag_lab.plain_files.facts.stale_predictions import (
+    find_stale_predictions,
+    find_stale_validation,
+    find_stray_score,
+)
+from hexdag_lab.plain_files.facts.wrong_values import (
     find_label_units,
     find_other_class,
     find_predicted_labels,
     find_self_comparison,
     find_wrong_pairs,
 )
-from ..rows.labels import Array, are_alike, are_equal, as_array, codes_of
-from ..running.first_run.her_number import are_close
-from ..running.tracing.data_flow import SeenUse
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, are_equal, as_array, codes_of
+from hexdag_lab.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenUse
 
 CHECK = "metric_arguments"
 MAX_TURNS = 12  #: of a loop that are checked, the latest

@@ -9,20 +9,21 @@ from math import isfinite
 
 import numpy as np
 
-from ...core.dag.code.secrets import masked_code
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.finding import Finding, caution, doubt, failed, not_run, passed
-from ..facts.checked_run import CheckedRun, leads_to
-from ..facts.copies import Copies, RowComparison
-from ..facts.result import FixHint
-from ..facts.run_rows import rows_of, split_moment
-from ..facts.sides import Sides
-from ..rows.labels import Array, RowNumbers, are_equal, columns_like, length
-from ..rows.tables import column_names
-from ..running.first_run.choosing import ScoreCandidate
-from ..running.first_run.planner import find_duplicates, resampling_above
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.trace import Resampling, RunMoment
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, caution, doubt, failed, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, leads_to
+from hexdag_lab.plain_files.facts.copies import Copies, RowComparison
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.facts.run_rows import rows_of, split_moment
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_equal, columns_like, length
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate
+from hexdag_lab.plain_files.running.first_run.planner import find_duplicates, resampling_above
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.trace import Resampling, RunMoment
+
 from .label_leak import FIX_ABOVE_SPLIT
 
 MIN_RESCORED_ROWS = 5

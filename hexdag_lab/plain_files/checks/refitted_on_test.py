@@ -6,15 +6,21 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.evidence.finding import Finding, failed, not_run, passed, remark
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.merging import distinct
-from ..facts.other_units import find_other_units
-from ..facts.result import FixHint
-from ..facts.run_rows import rows_of
-from ..facts.transformer_flow import Transform, TransformerFlow, fitted_afresh, input_columns, is_stateless
-from ..rows.labels import as_array, length
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.core.evidence.finding import Finding, failed, not_run, passed, remark
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.merging import distinct
+from hexdag_lab.plain_files.facts.other_units import find_other_units
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.transformer_flow import (
+    Transform,
+    TransformerFlow,
+    fitted_afresh,
+    input_columns,
+    is_stateless,
+)
+from hexdag_lab.plain_files.rows.labels import as_array, length
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
 
 CHECK = "refitted_on_test"
 ADVICE = "use transform on the test rows, with the object that was fitted on the training rows"

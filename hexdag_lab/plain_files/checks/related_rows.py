@@ -10,17 +10,23 @@ from collections.abc import Iterator
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding, caution, passed
-from ..facts.checked_run import CheckedRun
-from ..facts.run_rows import rows_of, split_moment
-from ..facts.sides import Sides
-from ..rows.arrangement import ID_NAME
-from ..rows.explained import MAX_CATEGORIES, MAX_EXPLAINED, as_targets, explained_by_means, explained_by_tree
-from ..rows.labels import Array, RowNumbers, codes_of
-from ..rows.rows import are_among, combined, hash_rows, numbers_of, spread_rows
-from ..rows.tables import hash_values
-from ..rows.time_order import as_times
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, caution, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.run_rows import rows_of, split_moment
+from hexdag_lab.plain_files.facts.sides import Sides
+from hexdag_lab.plain_files.rows.arrangement import ID_NAME
+from hexdag_lab.plain_files.rows.explained import (
+    MAX_CATEGORIES,
+    MAX_EXPLAINED,
+    as_targets,
+    explained_by_means,
+    explained_by_tree,
+)
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, codes_of
+from hexdag_lab.plain_files.rows.rows import are_among, combined, hash_rows, numbers_of, spread_rows
+from hexdag_lab.plain_files.rows.tables import hash_values
+from hexdag_lab.plain_files.rows.time_order import as_times
 
 MAX_ROWS = 20_000
 MIN_IDS = 20

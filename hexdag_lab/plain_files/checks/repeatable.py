@@ -8,16 +8,16 @@ from collections.abc import Collection, Iterable, Iterator
 from inspect import signature
 from typing import Any
 
-from ...core.dag.code.slicing import leading_to
-from ...core.dag.code.syntax import ImportStatement, body_of
-from ...core.dag.magics import translate_cell
-from ...core.evidence.finding import Finding, caution, not_run, passed
-from ..facts.checked_run import CheckedRun, SeenEvaluation
-from ..facts.result import FixHint
-from ..facts.saved_output import contradicted_output
-from ..facts.variant import Suspicion, Variant
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.trace import Division
+from hexdag_lab.core.dag.code.slicing import leading_to
+from hexdag_lab.core.dag.code.syntax import ImportStatement, body_of
+from hexdag_lab.core.dag.magics import translate_cell
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.facts.saved_output import contradicted_output
+from hexdag_lab.plain_files.facts.variant import Suspicion, Variant
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.trace import Division
 
 CHECK = "repeatable"
 DEFAULT_SEED = 42

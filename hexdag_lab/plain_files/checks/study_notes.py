@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.base.wording import counted
-from ...core.dag.cells import Place
-from ...core.evidence.digits import rounded_pair
-from ...core.evidence.finding import Finding, caution, not_run, remark
-from ..facts.checked_run import CheckedRun
-from ..facts.saved_output import printed_instead
-from ..running.execution.running import NestedImprove, passed_over
-from ..running.first_run.late_stops import find_stops
-from ..running.first_run.plain_run import PlainRun, error_text
-from ..running.first_run.unfit import why_score_is_lost
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.digits import rounded_pair
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, remark
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.saved_output import printed_instead
+from hexdag_lab.plain_files.running.execution.running import NestedImprove, passed_over
+from hexdag_lab.plain_files.running.first_run.late_stops import find_stops
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun, error_text
+from hexdag_lab.plain_files.running.first_run.unfit import why_score_is_lost
 
 
 def check_metric(checked: CheckedRun) -> Iterator[Finding]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...core.evidence.finding import USED_AS_TRAINED, Finding, caution, failed, passed
-from ..facts.checked_run import CheckedRun
-from ..facts.input_mistake import WrongInput
-from ..facts.merging import distinct
-from ..facts.new_rows import NewRows, find_new_rows
-from ..facts.wrong_inputs import find_wrong_inputs
+from hexdag_lab.core.evidence.finding import USED_AS_TRAINED, Finding, caution, failed, passed
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.input_mistake import WrongInput
+from hexdag_lab.plain_files.facts.merging import distinct
+from hexdag_lab.plain_files.facts.new_rows import NewRows, find_new_rows
+from hexdag_lab.plain_files.facts.wrong_inputs import find_wrong_inputs
 
 
 def check(checked: CheckedRun) -> Iterator[Finding]:

@@ -8,11 +8,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding, caution
-from ..rows.labels import Array
-from ..rows.rows import frame_of, numbers_of
-from ..rows.tables import column_names
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, caution
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.rows.rows import frame_of, numbers_of
+from hexdag_lab.plain_files.rows.tables import column_names
+
 from .checked_run import CheckedRun, leads_to
 from .origins import Origins
 from .run_rows import split_moment

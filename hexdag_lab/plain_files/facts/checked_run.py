@@ -10,15 +10,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.dag.cells import Place
-from ...core.dag.code.slicing import leading_to
-from ..rows.labels import Array, are_equal, as_array, length, take
-from ..running.first_run.choosing import ScoreCandidate, ScoreChoice
-from ..running.first_run.plain_run import PlainRun
-from ..running.tracing.data_flow import OUT_OF_FOLD, SeenFit, SeenUse
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.outputs import MAX_COMPARED_ROWS, follows_from, is_output
-from ..running.tracing.trace import SeenScore, Trace
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.dag.code.slicing import leading_to
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, length, take
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate, ScoreChoice
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun
+from hexdag_lab.plain_files.running.tracing.data_flow import OUT_OF_FOLD, SeenFit, SeenUse
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.outputs import MAX_COMPARED_ROWS, follows_from, is_output
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore, Trace
 
 MAX_RIVAL_USES = 12
 

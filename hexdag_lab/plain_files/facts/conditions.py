@@ -7,7 +7,8 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 
-from ..running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+
 from .origins import Origins
 
 MAX_STEPS = 6  #: from a variable to its assignment

@@ -7,10 +7,11 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array
-from ..rows.rows import are_among, combined, frame_of, hash_rows, numbers_of
-from ..rows.tables import hash_values
-from ..running.first_run.planner import MIN_DUPLICATE_SHARE
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.rows.rows import are_among, combined, frame_of, hash_rows, numbers_of
+from hexdag_lab.plain_files.rows.tables import hash_values
+from hexdag_lab.plain_files.running.first_run.planner import MIN_DUPLICATE_SHARE
+
 from .sides import Sides
 
 MAX_CONFLICTS = 0.1  #: the share of equal rows with other labels, above which the rows are only alike

@@ -10,13 +10,23 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...core.base.wording import shortened
-from ...core.dag.code.own_code import is_own
-from ...core.runs.model_errors import ConfusionMatrix, ModelErrors, ResidualBin
-from ..rows.labels import Array, RowNumbers, are_alike, as_array, column_of, columns_like, length, take
-from ..rows.tables import as_frame
-from ..running.execution.generators import generator_states, restore_generators
-from ..running.splitters import Splitter
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ModelErrors, ResidualBin
+from hexdag_lab.plain_files.rows.labels import (
+    Array,
+    RowNumbers,
+    are_alike,
+    as_array,
+    column_of,
+    columns_like,
+    length,
+    take,
+)
+from hexdag_lab.plain_files.rows.tables import as_frame
+from hexdag_lab.plain_files.running.execution.generators import generator_states, restore_generators
+from hexdag_lab.plain_files.running.splitters import Splitter
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .error_groups import MAX_COLUMNS, MAX_NAME_LENGTH, find_error_groups
 from .scoring import Scoring, needs_probabilities

@@ -11,9 +11,9 @@ import pandas as pd
 from scipy.special import ndtr
 from scipy.stats import hypergeom, rankdata
 
-from ...core.base.wording import shortened
-from ...core.runs.model_errors import ErrorGroup, spell_amount
-from ..rows.labels import Array
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.model_errors import ErrorGroup, spell_amount
+from hexdag_lab.plain_files.rows.labels import Array
 
 MAX_GROUPS = 4
 MAX_COLUMNS = 200

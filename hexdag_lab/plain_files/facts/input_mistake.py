@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed, shortened
-from ..rows.labels import Array
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
 
 MAX_NAMED_COLUMNS = 3
 MAX_NAME_LENGTH = 40

@@ -12,11 +12,12 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array, are_alike, as_array, columns_like, determines, length, take
-from ..rows.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_of
-from ..running.tracing.data_flow import SeenFilter
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.trace import Division
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, as_array, columns_like, determines, length, take
+from hexdag_lab.plain_files.rows.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_of
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFilter
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.trace import Division
+
 from .checked_run import CheckedRun, SeenEvaluation, leads_to
 from .conditions import ConditionReader
 from .label_forms import MAX_CLASSES, is_rule_of

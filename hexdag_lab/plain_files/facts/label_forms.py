@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array, are_alike, codes_of
-from ..rows.rows import is_linear
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, codes_of
+from hexdag_lab.plain_files.rows.rows import is_linear
 
 MIN_ROWS = 20
 MIN_CLASS_ROWS = 5  #: outside the commonest class. With fewer, some flag of a wide table matches by chance

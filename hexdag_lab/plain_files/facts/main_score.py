@@ -6,11 +6,12 @@ from contextlib import suppress
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.evidence.file_check import MainScore
-from ..rows.labels import as_array
-from ..running.first_run.her_number import NEGLIGIBLE, are_close
-from ..running.first_run.shipped_model import label_name, model_name, name_labels
-from ..running.splitters.splitter import all_labels
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.plain_files.rows.labels import as_array
+from hexdag_lab.plain_files.running.first_run.her_number import NEGLIGIBLE, are_close
+from hexdag_lab.plain_files.running.first_run.shipped_model import label_name, model_name, name_labels
+from hexdag_lab.plain_files.running.splitters.splitter import all_labels
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .scoring import Scoring
 from .uncertainty import Uncertainty, count_rows, estimate_uncertainty

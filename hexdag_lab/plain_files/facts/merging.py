@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...core.evidence.finding import Finding
+from hexdag_lab.core.evidence.finding import Finding
 
 #: Each of these mistakes makes her predictions depend on the test labels.
 _CAUSES = ("label_in_features", "label_leak", "held_out", "overlap")

@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..rows.labels import Array, as_array, codes_of, column_of, columns_like, take
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.trace import Division, SeenScore
+from hexdag_lab.plain_files.rows.labels import Array, as_array, codes_of, column_of, columns_like, take
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.trace import Division, SeenScore
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .model_outputs import ModelOutputs, are_same
 from .result import FixKind

@@ -8,11 +8,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array, are_equal, as_array, codes_of, length, take
-from ..rows.rows import frame_of, numbers_of, spread_rows
-from ..rows.tables import as_frame
-from ..running.tracing.models import wrapped_by
-from ..running.tracing.outputs import is_output
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, codes_of, length, take
+from hexdag_lab.plain_files.rows.rows import frame_of, numbers_of, spread_rows
+from hexdag_lab.plain_files.rows.tables import as_frame
+from hexdag_lab.plain_files.running.tracing.models import wrapped_by
+from hexdag_lab.plain_files.running.tracing.outputs import is_output
+
 from .sides import Sides
 
 MAX_SAMPLE_ROWS = 5_000

@@ -11,9 +11,9 @@ from typing import Any
 
 import numpy as np
 
-from ..rows.labels import FIRST_ROWS, Array, are_equal, as_array, column_of, length
-from ..rows.tables import column_names
-from ..running.tracing.data_flow import DataFlow, SeenFit, SeenUse
+from hexdag_lab.plain_files.rows.labels import FIRST_ROWS, Array, are_equal, as_array, column_of, length
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.tracing.data_flow import DataFlow, SeenFit, SeenUse
 
 HEAD_ROWS = 10
 

@@ -12,10 +12,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.dag.code.slicing import bound_by, leading_to
-from ...core.dag.code.syntax import Function, name_nodes, string_of
-from ..rows.labels import are_equal, as_array, length, take
-from ..running.tracing.data_flow import SeenFit, SeenUse
+from hexdag_lab.core.dag.code.slicing import bound_by, leading_to
+from hexdag_lab.core.dag.code.syntax import Function, name_nodes, string_of
+from hexdag_lab.plain_files.rows.labels import are_equal, as_array, length, take
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit, SeenUse
+
 from .checked_run import CheckedRun, leads_to
 from .training_table import TrainingTables, width_of
 from .transformer_flow import TransformerFlow

@@ -10,9 +10,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.dag.cells import Place
-from ..running.tracing import hooks
-from ..running.tracing.hooks import CallSite
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.plain_files.running.tracing import hooks
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+
 from .checked_run import CheckedRun
 
 MAX_STEPS = 8

@@ -9,10 +9,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding, caution, failed
-from ..rows.labels import Array, take
-from ..rows.rows import frame_of, numbers_of, spread_rows
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, caution, failed
+from hexdag_lab.plain_files.rows.labels import Array, take
+from hexdag_lab.plain_files.rows.rows import frame_of, numbers_of, spread_rows
+
 from .checked_run import CheckedRun
 from .model_columns import ModelColumns
 from .run_rows import rows_of

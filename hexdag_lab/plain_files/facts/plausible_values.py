@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array
+from hexdag_lab.plain_files.rows.labels import Array
 
 MIN_TABLE_ROWS = 15  #: fewer rows are examples, whose columns may agree by chance
 # How far a value is outside the range of the training rows, in their standard deviations:

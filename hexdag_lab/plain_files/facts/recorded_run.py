@@ -8,13 +8,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from ..rows.labels import Array
-from ..running.execution.namespace import PickledValue
-from ..running.replay.program import SideStatement, statement_keys
-from ..running.tracing.loads import SlowLoad
-from ..running.tracing.own_modules import OwnModule
-from ..running.tracing.readers import ReadKey
-from ..source.request import FileRequest
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.replay.program import SideStatement, statement_keys
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.own_modules import OwnModule
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+from hexdag_lab.plain_files.source.request import FileRequest
+
 from .checked_run import CheckedRun
 
 StatementKey = tuple[str, int]

@@ -6,14 +6,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Literal, NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import Finding
-from ...core.runs.files import StampKind
-from ...core.runs.model_errors import ModelErrors
-from ...core.studies.file_plan import FilePlan
-from ..prompts.calls import RecordedCall
-from ..running.tracing.hooks import CallSite
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.runs.files import StampKind
+from hexdag_lab.core.runs.model_errors import ModelErrors
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.plain_files.prompts.calls import RecordedCall
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+
 from .variant import Suspicion
 
 FixKind = Literal[

@@ -10,8 +10,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ..running.first_run.plain_run import PlainRun
-from ..running.tracing.own_modules import OwnModule
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun
+from hexdag_lab.plain_files.running.tracing.own_modules import OwnModule
+
 from .result import RunInputs
 
 #: What another program reads is not seen, and a database's driver may connect without Python's sockets.

@@ -7,15 +7,16 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.evidence.finding import Finding, not_run
-from ..rows.labels import Array, RowNumbers, length, take
-from ..rows.rows import MAX_COLUMNS, has_rows
-from ..rows.tables import is_table, tables_in
-from ..running.first_run.planner import split_tables
-from ..running.splitters.backtest import BacktestSplitter
-from ..running.tracing.data_flow import OUT_OF_FOLD, SeenUse
-from ..running.tracing.outputs import follows_from, is_output
-from ..running.tracing.trace import Division, RunMoment, Trace
+from hexdag_lab.core.evidence.finding import Finding, not_run
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, length, take
+from hexdag_lab.plain_files.rows.rows import MAX_COLUMNS, has_rows
+from hexdag_lab.plain_files.rows.tables import is_table, tables_in
+from hexdag_lab.plain_files.running.first_run.planner import split_tables
+from hexdag_lab.plain_files.running.splitters.backtest import BacktestSplitter
+from hexdag_lab.plain_files.running.tracing.data_flow import OUT_OF_FOLD, SeenUse
+from hexdag_lab.plain_files.running.tracing.outputs import follows_from, is_output
+from hexdag_lab.plain_files.running.tracing.trace import Division, RunMoment, Trace
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .sides import Side, Sides, has_labels
 

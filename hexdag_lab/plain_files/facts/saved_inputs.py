@@ -8,12 +8,13 @@ from hashlib import sha256
 from pathlib import PurePath
 from typing import Any
 
-from ...core.evidence.saved_inputs import SavedInputs
-from ..rows.labels import as_array
-from ..rows.tables import as_frame
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.model_description import InputSample
-from ..running.tracing.models import SeenSave, predictor_of, wrapped_by
+from hexdag_lab.core.evidence.saved_inputs import SavedInputs
+from hexdag_lab.plain_files.rows.labels import as_array
+from hexdag_lab.plain_files.rows.tables import as_frame
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.model_description import InputSample
+from hexdag_lab.plain_files.running.tracing.models import SeenSave, predictor_of, wrapped_by
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .training_table import TrainingTable, TrainingTables, is_narrow
 from .transformer_flow import input_columns

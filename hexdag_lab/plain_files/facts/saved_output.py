@@ -7,13 +7,14 @@ import re
 from collections.abc import Iterator
 from math import floor, inf, log10
 
-from ...core.dag.cells import is_notebook
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.finding import Finding, caution
-from ..running.confinement.child import printed_so_far
-from ..running.tracing.watching import NearValue
-from ..source.printed_lines import printed_lines, without_numbers
-from ..source.saved_outputs import NUMBER, output_without_score, shows_value
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import Finding, caution
+from hexdag_lab.plain_files.running.confinement.child import printed_so_far
+from hexdag_lab.plain_files.running.tracing.watching import NearValue
+from hexdag_lab.plain_files.source.printed_lines import printed_lines, without_numbers
+from hexdag_lab.plain_files.source.saved_outputs import NUMBER, output_without_score, shows_value
+
 from .checked_run import CheckedRun, SeenEvaluation
 
 _SIGNED_NUMBER = re.compile(f"-?{NUMBER.pattern}")

@@ -9,10 +9,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.runs.metrics import Direction
-from ..rows.labels import Array, codes_of
-from ..rows.scorers import LibraryScorer, MetricFunction, OwnScorer, Scorer, freeze_function, with_direction
-from ..running.tracing.watching import MetricCall
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.rows.labels import Array, codes_of
+from hexdag_lab.plain_files.rows.scorers import (
+    LibraryScorer,
+    MetricFunction,
+    OwnScorer,
+    Scorer,
+    freeze_function,
+    with_direction,
+)
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall
+
 from .checked_run import SeenEvaluation
 
 PROBABILITY_METRICS = ("brier_score_loss", "d2_brier_score", "d2_log_loss_score", "log_loss")

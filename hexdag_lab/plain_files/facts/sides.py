@@ -12,15 +12,34 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.evidence.finding import Finding
-from ..rows.labels import Array, RowNumbers, are_alike, are_equal, as_array, codes_of, columns_like, length, take
-from ..rows.rows import are_among, combined, frame_of, hash_rows, is_linear, numbers_of, spread_rows
-from ..rows.scorers import LibraryScorer, MetricFunction
-from ..rows.tables import column_names
-from ..running.first_run.choosing import ScoreCandidate
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.hooks import CallSite
-from ..running.tracing.trace import Division
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.rows.labels import (
+    Array,
+    RowNumbers,
+    are_alike,
+    are_equal,
+    as_array,
+    codes_of,
+    columns_like,
+    length,
+    take,
+)
+from hexdag_lab.plain_files.rows.rows import (
+    are_among,
+    combined,
+    frame_of,
+    hash_rows,
+    is_linear,
+    numbers_of,
+    spread_rows,
+)
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer, MetricFunction
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.trace import Division
+
 from .checked_run import SeenEvaluation
 
 MAX_MATCHED_ROWS = 10_000

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import numpy as np
 
-from ...core.dag.cells import is_notebook
-from ...core.evidence.digits import rounded_as_printed
-from ..rows.labels import Array, are_alike, as_array, length
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.models import predictor_of
-from ..running.tracing.outputs import is_output
-from ..running.tracing.trace import SeenScore
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, as_array, length
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.models import predictor_of
+from hexdag_lab.plain_files.running.tracing.outputs import is_output
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .mismatches import ArgumentMistake, is_repeat, metric_of
 from .model_outputs import ModelOutputs, are_same, is_of_model, predict_with

@@ -9,10 +9,11 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array, length, take
-from ..rows.rows import frame_of, spread_rows
-from ..rows.tables import tables_in
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.rows.labels import Array, length, take
+from hexdag_lab.plain_files.rows.rows import frame_of, spread_rows
+from hexdag_lab.plain_files.rows.tables import tables_in
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+
 from .checked_run import CheckedRun
 from .transformer_flow import Transform
 

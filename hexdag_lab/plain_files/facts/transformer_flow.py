@@ -7,9 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from ..rows.labels import Array, length
-from ..rows.tables import as_frame, hash_values
-from ..running.tracing.data_flow import DataFlow, SeenFit, SeenUse
+from hexdag_lab.plain_files.rows.labels import Array, length
+from hexdag_lab.plain_files.rows.tables import as_frame, hash_values
+from hexdag_lab.plain_files.running.tracing.data_flow import DataFlow, SeenFit, SeenUse
 
 MAX_ROWS = 2_000  #: that are compared
 TOLERANCE = 1e-6  #: of float32

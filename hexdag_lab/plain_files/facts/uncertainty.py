@@ -8,13 +8,14 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
-from ...core.runs.sandbox import MIN_DIFFERENCES
-from ...worker.scores.comparison import margin_of_score, noise_of
-from ...worker.scores.limits import limits_of_metric
-from ...worker.scores.score import Score, ordered_score, score
-from ..rows.labels import Array, RowNumbers
-from ..running.first_run.her_number import are_close
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.worker.scores.comparison import margin_of_score, noise_of
+from hexdag_lab.worker.scores.limits import limits_of_metric
+from hexdag_lab.worker.scores.score import Score, ordered_score, score
+
 from .checked_run import SeenEvaluation
 from .scoring import Scoring
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from ...core.dag.cells import Place
-from ...core.evidence.finding import Finding
-from ..rows.labels import RowNumbers
-from ..running.tracing.hooks import CallSite
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.rows.labels import RowNumbers
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
 
 
 class Variant(NamedTuple):

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ...core.base.wording import listed
-from ..rows.labels import length, take
-from ..running.tracing.data_flow import SeenFit
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.plain_files.rows.labels import length, take
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+
 from .input_mistake import (
     WrongInput,
     fitted_again,

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 import pandas as pd
 
-from ..rows.labels import Array
-from ..rows.rows import numbers_of
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.rows.rows import numbers_of
 
 #: The methods that look at a row and at those above it. Without one of them in her code, no column is searched.
 METHODS = frozenset({"diff", "ewm", "expanding", "pct_change", "rolling"})

@@ -11,11 +11,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.wording import counted, listed
-from ..rows.labels import Array, are_equal, as_array, length, take
-from ..rows.rows import frame_of
-from ..running.tracing.data_flow import SeenFit
-from ..running.tracing.models import wrapped_by
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, length, take
+from hexdag_lab.plain_files.rows.rows import frame_of
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.models import wrapped_by
+
 from .input_mistake import (
     MAX_NAMED_COLUMNS,
     WrongInput,

@@ -8,9 +8,10 @@ from contextlib import suppress
 
 import numpy as np
 
-from ...core.evidence.digits import rounded_as_printed
-from ..rows.labels import Array, are_alike, as_array, codes_of
-from ..running.tracing.outputs import follows_from, is_output
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, as_array, codes_of
+from hexdag_lab.plain_files.running.tracing.outputs import follows_from, is_output
+
 from .checked_run import CheckedRun, SeenEvaluation
 from .mismatches import CERTAIN, ArgumentMistake, agreement, splits_before, whole_columns
 from .model_outputs import ModelOutputs, are_same

@@ -9,10 +9,10 @@ from functools import cached_property
 from itertools import accumulate, count
 from typing import NamedTuple
 
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.magics import translate_cell
-from ..running.tracing.hooks import CallSite
-from ..source.cells import PlainFile
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.magics import translate_cell
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.source.cells import PlainFile
 
 CodeKey = int | str
 """The position of a cell, 1 for a script, or the path of a module."""

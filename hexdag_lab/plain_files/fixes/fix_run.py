@@ -10,20 +10,20 @@ import warnings
 from collections.abc import Iterator
 from pathlib import Path
 
-from ...core.base.frozen import FrozenDict
-from ...core.dag.cells import CELLS, cells_in, files_in
-from ...core.dag.changeset import Changeset
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.evidence.fix_summary import FixSummary
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.votes.agent import EXECUTOR
-from ...file_changes.histories import open_history
-from ...file_changes.history.code import FileCode
-from ...lab import Lab, ProposalHandle, Run, runs
-from ...lab.lab import connection_of, lab_of
-from ...lab.notebook.own_run import run_name
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.cells import CELLS, cells_in, files_in
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.votes.agent import EXECUTOR
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.lab import Lab, ProposalHandle, Run, runs
+from hexdag_lab.lab.lab import connection_of, lab_of
+from hexdag_lab.lab.notebook.own_run import run_name
 
 
 def _as_node(code: FileCode) -> NodeSpec:
@@ -128,7 +128,7 @@ def _same_fix(state: RunState, code: FileCode, fixed: FileCode) -> Proposal | No
 
 def _warn_if_not_pulled(state: RunState, path: Path) -> None:
     """The next fix was measured without the approved one, so a pull must not write both."""
-    from ...lab.pull.pull import has_version  # libcst is slow to load
+    from hexdag_lab.lab.pull.pull import has_version  # libcst is slow to load
 
     last = state.proposals.get(state.versions[-1].proposal or "")
     if last is None or last.fix is None:

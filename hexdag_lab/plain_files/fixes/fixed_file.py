@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import Finding
-from ..facts.result import FixHint
-from ..source.cells import PlainFile
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.source.cells import PlainFile
+
 from . import FIXES
 from .code import CannotFix, HerCode, SpanEdit, apply_edits
 

@@ -6,7 +6,8 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
-from ..checks.repeatable import her_seed
+from hexdag_lab.plain_files.checks.repeatable import her_seed
+
 from .code import CannotFix, HerCode, SpanEdit, WrittenCall
 
 

@@ -7,8 +7,9 @@ import re
 import textwrap
 from collections.abc import Iterator, Sequence
 
-from ...core.dag.code.slicing import bound_by, changed_by, leading_to
-from ...core.dag.code.syntax import name_nodes
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to
+from hexdag_lab.core.dag.code.syntax import name_nodes
+
 from .code import CannotFix, CodeText, HerCode, SpanEdit, WrittenCall, apply_edits
 
 StatementBlock = list[tuple[CodeText, ast.stmt]]

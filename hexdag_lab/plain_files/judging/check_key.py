@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from ...core.evidence.file_check import MainScore
-from ...file_changes.history.code import FileCode
-from ..source.conditions import conditions_of
-from ..source.request import FileRequest
-from ..source.run_all import digest_of
-from ..source.saved_outputs import output_without_score
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.plain_files.source.conditions import conditions_of
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import digest_of
+from hexdag_lab.plain_files.source.saved_outputs import output_without_score
 
 
 def check_key(

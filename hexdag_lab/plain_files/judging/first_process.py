@@ -9,33 +9,33 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook
-from ...core.evidence.finding import Finding, not_run
-from ...core.runs.model_errors import ModelErrors
-from ...model_calls import tap
-from ...model_calls.recorder import recording
-from ..checks import CHECKS, study_notes
-from ..facts.checked_run import CheckedRun
-from ..facts.main_score import main_score
-from ..facts.recorded_run import record_run
-from ..facts.result import CheckOutcome, FixHint
-from ..facts.run_inputs import InputWatch
-from ..facts.variant import Suspicion
-from ..prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
-from ..prompts.recorders import FirstRunRecorder, spool_in
-from ..prompts.unseen import explain_unseen_calls
-from ..prompts.values import MIN_ROWS
-from ..running.confinement.child import CellProgress, FailedCell, Sender
-from ..running.confinement.private_copy import PrivateCopy
-from ..running.execution.running import Names
-from ..running.first_run.choosing import ScoreChoice
-from ..running.first_run.late_stops import are_below_all_scores, find_stops
-from ..running.first_run.plain_run import PlainRun, error_text
-from ..running.first_run.planner import Planner
-from ..running.tracing.own_modules import module_finder
-from ..source.packages import imports_own_package, root_of
-from ..source.request import FileRequest
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.finding import Finding, not_run
+from hexdag_lab.core.runs.model_errors import ModelErrors
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.recorder import recording
+from hexdag_lab.plain_files.checks import CHECKS, study_notes
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.main_score import main_score
+from hexdag_lab.plain_files.facts.recorded_run import record_run
+from hexdag_lab.plain_files.facts.result import CheckOutcome, FixHint
+from hexdag_lab.plain_files.facts.run_inputs import InputWatch
+from hexdag_lab.plain_files.facts.variant import Suspicion
+from hexdag_lab.plain_files.prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
+from hexdag_lab.plain_files.prompts.recorders import FirstRunRecorder, spool_in
+from hexdag_lab.plain_files.prompts.unseen import explain_unseen_calls
+from hexdag_lab.plain_files.prompts.values import MIN_ROWS
+from hexdag_lab.plain_files.running.confinement.child import CellProgress, FailedCell, Sender
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.execution.running import Names
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreChoice
+from hexdag_lab.plain_files.running.first_run.late_stops import are_below_all_scores, find_stops
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun, error_text
+from hexdag_lab.plain_files.running.first_run.planner import Planner
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+from hexdag_lab.plain_files.source.packages import imports_own_package, root_of
+from hexdag_lab.plain_files.source.request import FileRequest
 
 
 def run_first(
@@ -160,7 +160,9 @@ def _prepare_imports(request: FileRequest, path: Path, names: Names) -> None:
 
 
 def _find_errors(checked: CheckedRun) -> ModelErrors | None:
-    from ..facts.error_analysis import find_errors  # the command imports this module, and `scipy.stats` is slow to load
+    from hexdag_lab.plain_files.facts.error_analysis import (
+        find_errors,  # the command imports this module, and `scipy.stats` is slow to load
+    )
 
     return find_errors(checked)
 

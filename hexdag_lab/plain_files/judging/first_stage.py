@@ -16,35 +16,37 @@ from math import isclose
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding, Option, caution, is_only_for_study, not_run, remark
-from ...core.runs.files import Files, Site, Stamp
-from ...core.runs.sandbox import Sandbox
-from ...core.studies.file_plan import FilePlan
-from ...worker.files.stamps import Disk, status
-from ...worker.files.watch import FileRead, stamps_of
-from ...worker.sandbox.confine import obstacle
-from ..prompts.answer_table import AnswerTable
-from ..prompts.calls import RecordedAnswers, decode_calls
-from ..prompts.recorders import spool_in
-from ..running.confinement.child import CellProcess, CellProgress, Sender, cell_process
-from ..running.confinement.isolation import isolate, seen_from
-from ..running.confinement.outside_folders import outside_folders
-from ..running.confinement.private_copy import PrivateCopy, enter_private_copy, project_folders
-from ..running.confinement.warm_parent import warm_parent
-from ..running.execution.file_imports import file_imports
-from ..source.ignoring import is_silenced
-from ..source.living_graph import refuse_pure_graph
-from ..source.request import FileRequest
-from ..source.waves.progress import publishing
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding, Option, caution, is_only_for_study, not_run, remark
+from hexdag_lab.core.runs.files import Files, Site, Stamp
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.plain_files.prompts.answer_table import AnswerTable
+from hexdag_lab.plain_files.prompts.calls import RecordedAnswers, decode_calls
+from hexdag_lab.plain_files.prompts.recorders import spool_in
+from hexdag_lab.plain_files.running.confinement.child import CellProcess, CellProgress, Sender, cell_process
+from hexdag_lab.plain_files.running.confinement.isolation import isolate, seen_from
+from hexdag_lab.plain_files.running.confinement.outside_folders import outside_folders
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy, enter_private_copy, project_folders
+from hexdag_lab.plain_files.running.confinement.warm_parent import warm_parent
+from hexdag_lab.plain_files.running.execution.file_imports import file_imports
+from hexdag_lab.plain_files.source.ignoring import is_silenced
+from hexdag_lab.plain_files.source.living_graph import refuse_pure_graph
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.waves.progress import publishing
+from hexdag_lab.worker.files.stamps import Disk, status
+from hexdag_lab.worker.files.watch import FileRead, stamps_of
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .folds.prepared_file import PredictedFolds, PreparedFile
 
 if TYPE_CHECKING:
-    from ..facts.result import CheckOutcome
-    from ..fixes.fixed_file import FixedFile
-    from ..prompts.scored_pass import ScoredPass
-    from ..running.first_run.planner import PlanDraft
+    from hexdag_lab.plain_files.facts.result import CheckOutcome
+    from hexdag_lab.plain_files.fixes.fixed_file import FixedFile
+    from hexdag_lab.plain_files.prompts.scored_pass import ScoredPass
+    from hexdag_lab.plain_files.running.first_run.planner import PlanDraft
+
     from .prompt_runs import PromptRuns
     from .reruns import Reruns
     from .version_runs.process import FirstScore

@@ -14,36 +14,37 @@ from pathlib import Path, PurePath
 from types import MethodType
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.slicing import backward_slice, flows_of
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import Finding, caution
-from ...worker.failures import message_of
-from ..facts.checked_run import CheckedRun
-from ..facts.recorded_run import RecordedRun
-from ..facts.result import CheckOutcome
-from ..facts.variant import Variant
-from ..rows.labels import RowNumbers, are_equal, take
-from ..running.confinement.child import Sender
-from ..running.confinement.isolation import Isolation
-from ..running.confinement.private_copy import PrivateCopy
-from ..running.confinement.private_files import private_files
-from ..running.execution.generators import PINNED, seed_unseeded
-from ..running.execution.running import Leniency, Names, enter
-from ..running.first_run.choosing import ScoreCandidate, ScoreChoice
-from ..running.first_run.late_stops import may_have_lost_score
-from ..running.first_run.plain_run import PlainRun, error_text
-from ..running.first_run.recording import Recorder
-from ..running.replay.dealing import is_tracking, skip_unused_call
-from ..running.replay.program import statement_keys
-from ..running.replay.replay import prepare_process
-from ..running.tracing.following import OwnerCall
-from ..running.tracing.hooks import AnyFunction, CallSite, RawSite
-from ..running.tracing.loads import SlowLoad, loads_within
-from ..running.tracing.own_modules import OwnModule, module_finder
-from ..running.tracing.readers import ReadKey, path_of, read_key, source_of_call
-from ..running.tracing.trace import SeenScore
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.slicing import backward_slice, flows_of
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding, caution
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.result import CheckOutcome
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.rows.labels import RowNumbers, are_equal, take
+from hexdag_lab.plain_files.running.confinement.child import Sender
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.confinement.private_files import private_files
+from hexdag_lab.plain_files.running.execution.generators import PINNED, seed_unseeded
+from hexdag_lab.plain_files.running.execution.running import Leniency, Names, enter
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate, ScoreChoice
+from hexdag_lab.plain_files.running.first_run.late_stops import may_have_lost_score
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun, error_text
+from hexdag_lab.plain_files.running.first_run.recording import Recorder
+from hexdag_lab.plain_files.running.replay.dealing import is_tracking, skip_unused_call
+from hexdag_lab.plain_files.running.replay.program import statement_keys
+from hexdag_lab.plain_files.running.replay.replay import prepare_process
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction, CallSite, RawSite
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad, loads_within
+from hexdag_lab.plain_files.running.tracing.own_modules import OwnModule, module_finder
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey, path_of, read_key, source_of_call
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+from hexdag_lab.worker.failures import message_of
+
 from .first_process import run_checks
 
 

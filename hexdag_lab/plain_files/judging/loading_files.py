@@ -6,16 +6,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, listed, shortened
-from ...core.evidence.file_check import FileCheck
-from ...core.evidence.finding import USED_AS_TRAINED, Finding, caution
-from ...core.evidence.saved_inputs import SavedInputs, SavedModelUse
-from ..running.confinement.private_copy import is_shared_folder, project_folders
-from ..source.ignoring import is_silenced
-from ..source.project.loader_code import LoaderCode
-from ..source.project.loaders import Loading, find_loaders
-from ..source.request import FileRequest
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, listed, shortened
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.core.evidence.finding import USED_AS_TRAINED, Finding, caution
+from hexdag_lab.core.evidence.saved_inputs import SavedInputs, SavedModelUse
+from hexdag_lab.plain_files.running.confinement.private_copy import is_shared_folder, project_folders
+from hexdag_lab.plain_files.source.ignoring import is_silenced
+from hexdag_lab.plain_files.source.project.loader_code import LoaderCode
+from hexdag_lab.plain_files.source.project.loaders import Loading, find_loaders
+from hexdag_lab.plain_files.source.request import FileRequest
 
 MAX_NAMED = 3
 MAX_NAME_LENGTH = 40
@@ -86,7 +86,10 @@ def _read_loaders(request: FileRequest, inputs: SavedInputs) -> list[LoaderCode]
 
 
 def _describe_change(old: SavedInputs, new: SavedInputs) -> str:
-    from ..running.tracing.model_description import InputDescription, describe_changed_inputs  # it loads pandas
+    from hexdag_lab.plain_files.running.tracing.model_description import (  # it loads pandas
+        InputDescription,
+        describe_changed_inputs,
+    )
 
     # Checksums of other rows say nothing of the code.
     before = InputDescription(old.names, old.width, old.checksums if old.rows == new.rows else ())

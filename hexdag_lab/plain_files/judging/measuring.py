@@ -9,13 +9,14 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
 
-from ...core.base.errors import Refused
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import Finding, not_run
-from ..facts.result import CheckOutcome, FixHint
-from ..facts.variant import Suspicion, Variant
-from ..fixes.fixed_file import FixedFile, write_fixes
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding, not_run
+from hexdag_lab.plain_files.facts.result import CheckOutcome, FixHint
+from hexdag_lab.plain_files.facts.variant import Suspicion, Variant
+from hexdag_lab.plain_files.fixes.fixed_file import FixedFile, write_fixes
+
 from .reruns import Reruns
 
 MAX_PARALLEL_RUNS = 2  #: each has her data in memory

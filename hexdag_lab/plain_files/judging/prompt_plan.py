@@ -10,29 +10,30 @@ from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.wording import counted
-from ...core.dag.cells import is_notebook, statements_of
-from ...core.dag.code.lookups import modules_imported
-from ...core.dag.code.own_code import THIS, package_of
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.syntax import lines_of
-from ...core.evidence.finding import Finding
-from ...core.evidence.row_changes import CostOfPass
-from ...core.machine.model_calls.passes import MAX_FAILED_SHARE
-from ...core.runs.files import Files
-from ...core.runs.model_calls import Models
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import CellNames, CodeContext, FirstRunFacts, HoldoutUses, PromptFacts
-from ...core.studies.terms import DEFAULT_COST
-from ..facts.recorded_run import RecordedRun
-from ..facts.result import CheckOutcome
-from ..prompts.calls import cost_of
-from ..prompts.changeable import find_changeable
-from ..prompts.figures import group_rows
-from ..prompts.halves import Halves, counted_rows, deal_rows, keys_of
-from ..prompts.scored_pass import AnsweredRow, ScoredPass
-from ..source.cells import PlainFile
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.cells import is_notebook, statements_of
+from hexdag_lab.core.dag.code.lookups import modules_imported
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.machine.model_calls.passes import MAX_FAILED_SHARE
+from hexdag_lab.core.runs.files import Files
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import CellNames, CodeContext, FirstRunFacts, HoldoutUses, PromptFacts
+from hexdag_lab.core.studies.terms import DEFAULT_COST
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.result import CheckOutcome
+from hexdag_lab.plain_files.prompts.calls import cost_of
+from hexdag_lab.plain_files.prompts.changeable import find_changeable
+from hexdag_lab.plain_files.prompts.figures import group_rows
+from hexdag_lab.plain_files.prompts.halves import Halves, counted_rows, deal_rows, keys_of
+from hexdag_lab.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass
+from hexdag_lab.plain_files.source.cells import PlainFile
+
 from .folds.prepared_file import PreparedFile
 
 MIN_ROWS = 60  #: half of them judge, and fewer than thirty can prove next to nothing

@@ -12,29 +12,30 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import Place, is_notebook
-from ...model_calls import tap
-from ...model_calls.broker.client import BrokerClient
-from ...model_calls.recorder import CallTicket, MadeResponse, Recorder, recording
-from ...model_calls.request import ModelRequest
-from ..facts.recorded_run import RecordedRun
-from ..facts.variant import Variant
-from ..prompts.asking import MissingRequest
-from ..prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
-from ..prompts.reading import read_pass
-from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
-from ..prompts.row_files import find_row_files
-from ..prompts.scored_pass import ScoredPass, ScoreName
-from ..prompts.sites import CodeSites, CodeStatement
-from ..prompts.traced_file import TracedFile
-from ..prompts.tracer import ValueTracer
-from ..running.confinement.child import Sender, printed_so_far
-from ..running.confinement.isolation import Isolation
-from ..running.execution.generators import generator_states, pin_generators
-from ..running.execution.running import attempt
-from ..running.replay.replay import prepare_process
-from ..running.tracing.own_modules import module_finder
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import Place, is_notebook
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.broker.client import BrokerClient
+from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse, Recorder, recording
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.prompts.asking import MissingRequest
+from hexdag_lab.plain_files.prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
+from hexdag_lab.plain_files.prompts.reading import read_pass
+from hexdag_lab.plain_files.prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
+from hexdag_lab.plain_files.prompts.row_files import find_row_files
+from hexdag_lab.plain_files.prompts.scored_pass import ScoredPass, ScoreName
+from hexdag_lab.plain_files.prompts.sites import CodeSites, CodeStatement
+from hexdag_lab.plain_files.prompts.traced_file import TracedFile
+from hexdag_lab.plain_files.prompts.tracer import ValueTracer
+from hexdag_lab.plain_files.running.confinement.child import Sender, printed_so_far
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.execution.generators import generator_states, pin_generators
+from hexdag_lab.plain_files.running.execution.running import attempt
+from hexdag_lab.plain_files.running.replay.replay import prepare_process
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+
 from .later_process import VariantRun
 
 #: One call may ask about many rows, and the file may draw them from a longer table.

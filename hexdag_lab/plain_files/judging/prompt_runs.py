@@ -6,21 +6,22 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ...core.base.errors import Refused
-from ...core.base.wording import counted, dollars
-from ...core.dag.cells import is_notebook
-from ...core.evidence.finding import Finding, caution, remark
-from ...core.runs.model_calls import Models
-from ...core.studies.plan_parts import HoldoutUses
-from ..facts.result import CheckOutcome
-from ..facts.variant import Variant
-from ..prompts.answer_table import AnswerTable
-from ..prompts.asking import CallAllowance, MissingRequest, broker_door, enter_with_door
-from ..prompts.calls import RecordedAnswers, RecordedCall, by_digest, cost_of
-from ..prompts.figures import main_score_of
-from ..prompts.kernel_calls import is_unrecorded_kernel
-from ..prompts.scored_pass import ScoredPass, ScoreName
-from ..source.bases.base_code import BaseCode
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.finding import Finding, caution, remark
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.facts.result import CheckOutcome
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.prompts.answer_table import AnswerTable
+from hexdag_lab.plain_files.prompts.asking import CallAllowance, MissingRequest, broker_door, enter_with_door
+from hexdag_lab.plain_files.prompts.calls import RecordedAnswers, RecordedCall, by_digest, cost_of
+from hexdag_lab.plain_files.prompts.figures import main_score_of
+from hexdag_lab.plain_files.prompts.kernel_calls import is_unrecorded_kernel
+from hexdag_lab.plain_files.prompts.scored_pass import ScoredPass, ScoreName
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .prompt_process import ReplayJob, ask_for_version, replay_version
 from .reruns import Reruns
 from .version_runs.process import FirstScore

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...core.dag.cells import Prompts, place
-from ...core.evidence.file_check import BaseComparison, FileCheck
-from ...core.evidence.finding import Finding
+from hexdag_lab.core.dag.cells import Prompts, place
+from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck
+from hexdag_lab.core.evidence.finding import Finding
 
 _PLACE = re.compile(r"\b([Cc]ells?) \[(\d+)\](?: (?:down )?to \[(\d+)\])?")
 

@@ -9,15 +9,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.runs.sandbox import Sandbox
-from ...worker.sandbox.confine import obstacle
-from ..facts.recorded_run import RecordedRun
-from ..facts.result import CheckOutcome
-from ..facts.variant import Variant
-from ..running.confinement.child import CellProcess, cell_process
-from ..running.confinement.isolation import isolate, seen_from
-from ..running.execution.file_imports import file_imports
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.result import CheckOutcome
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.running.confinement.child import CellProcess, cell_process
+from hexdag_lab.plain_files.running.confinement.isolation import isolate, seen_from
+from hexdag_lab.plain_files.running.execution.file_imports import file_imports
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .later_process import run_again
 
 MAX_ALLOWED_FILES = 200  #: of more, such as images, their folders are allowed instead

@@ -8,10 +8,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from ...core.base.secrets import is_secret_name
-from ...core.runs.files import Stamp
-from ...file_changes.history.code import FileCode, statement_keys
-from ...file_changes.history.settings import (
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.runs.files import Stamp
+from hexdag_lab.file_changes.history.code import FileCode, statement_keys
+from hexdag_lab.file_changes.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
     FileSettings,
@@ -21,12 +21,13 @@ from ...file_changes.history.settings import (
     read_settings,
     text_of,
 )
-from ...worker.files.stamps import UNSTEADY, status
-from ..running.confinement.private_copy import project_folders
-from ..source.bases.base_settings import TABLE_SUFFIXES
-from ..source.other_programs import files_of_programs
-from ..source.request import FileRequest
-from ..source.run_all import digest_of
+from hexdag_lab.plain_files.running.confinement.private_copy import project_folders
+from hexdag_lab.plain_files.source.bases.base_settings import TABLE_SUFFIXES
+from hexdag_lab.plain_files.source.other_programs import files_of_programs
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import digest_of
+from hexdag_lab.worker.files.stamps import UNSTEADY, status
+
 from .first_stage import CheckedFile
 
 if TYPE_CHECKING:

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from ...file_changes.history.accepted import (
+from hexdag_lab.file_changes.history.accepted import (
     count_kept,
     find_same_code,
     first_accepted,
     latest_accepted,
     versions_before,
 )
-from ...file_changes.history.code import FileCode
-from ...file_changes.history.version import FileVersion
-from ..source.bases.base_code import BaseCode
-from ..source.bases.base_settings import is_only_uncompared, uncompared_names
-from ..source.bases.choosing import base_of_version
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.plain_files.source.bases.base_settings import is_only_uncompared, uncompared_names
+from hexdag_lab.plain_files.source.bases.choosing import base_of_version
+
 from .comparison.base import Compared, Series, SeriesStart
 
 

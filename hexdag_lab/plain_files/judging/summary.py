@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...core.base.errors import Refused
-from ...core.evidence.file_check import FileCheck
-from ...core.evidence.finding import Finding, worst_first
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.core.evidence.finding import Finding, worst_first
+
 from .first_stage import CheckedFile
 
 

@@ -10,32 +10,33 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.dag.cells import is_notebook
-from ...core.evidence.file_check import BaseComparison, FileCheck, MainScore
-from ...core.evidence.finding import Finding, remark
-from ...core.evidence.verdict_rule import SAME_PREDICTIONS
-from ...core.runs.files import Files, Site
-from ...core.runs.model_calls import Models
-from ...core.studies.plan_parts import HoldoutUses
-from ...file_changes.histories import history_lab, open_history, store_of_history
-from ...file_changes.history.accepted import find_same_code
-from ...file_changes.history.code import FileCode, is_same_version
-from ...file_changes.history.diffs import pair_cells
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.paired import present_cells
-from ...file_changes.history.reading import read_code
-from ...file_changes.history.version import FileVersion
-from ...lab import Lab
-from ...lab.lab import DEFAULT_STORE
-from ...worker.files.stamps import Disk
-from ..prompts.answer_table import AnswerTable
-from ..prompts.kernel_calls import take_answers
-from ..source.bases.base_code import BaseCode
-from ..source.bases.base_settings import spell_names
-from ..source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
-from ..source.request import FileRequest
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
+from hexdag_lab.core.evidence.finding import Finding, remark
+from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.file_changes.histories import history_lab, open_history, store_of_history
+from hexdag_lab.file_changes.history.accepted import find_same_code
+from hexdag_lab.file_changes.history.code import FileCode, is_same_version
+from hexdag_lab.file_changes.history.diffs import pair_cells
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.paired import present_cells
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import DEFAULT_STORE
+from hexdag_lab.plain_files.prompts.answer_table import AnswerTable
+from hexdag_lab.plain_files.prompts.kernel_calls import take_answers
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.plain_files.source.bases.base_settings import spell_names
+from hexdag_lab.plain_files.source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.worker.files.stamps import Disk
+
 from .check_key import check_key
 from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter

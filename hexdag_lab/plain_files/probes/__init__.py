@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ...core.evidence.finding import Finding
+from hexdag_lab.core.evidence.finding import Finding
+
 from .false_labels import false_labels
 from .later_rows import later_rows
 from .probed_change import ProbedChange

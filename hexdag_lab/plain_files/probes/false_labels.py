@@ -7,9 +7,10 @@ from typing import Any
 
 import numpy as np
 
-from ...core.evidence.finding import Finding, failed, passed
-from ..rows.labels import Array, RowNumbers, are_equal, codes_of, determines
-from ..rows.tables import column_names, read_column, write_column
+from hexdag_lab.core.evidence.finding import Finding, failed, passed
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_equal, codes_of, determines
+from hexdag_lab.plain_files.rows.tables import column_names, read_column, write_column
+
 from .probed_change import ProbedChange, is_stable_under
 
 USES_LABELS = (

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from ...core.evidence.finding import Finding, failed, passed
-from ..rows.arrangement import ID_NAME
-from ..rows.labels import Array, RowNumbers
-from ..rows.tables import column_names, read_column, write_column
+from hexdag_lab.core.evidence.finding import Finding, failed, passed
+from hexdag_lab.plain_files.rows.arrangement import ID_NAME
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.rows.tables import column_names, read_column, write_column
+
 from .probed_change import ProbedChange, is_stable_under
 
 USES_FUTURE = (

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Literal, NamedTuple, Protocol
 
-from ..rows.labels import THREAD_TOLERANCE, Array, are_equal
-from ..rows.scorers import Scorer
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, are_equal
+from hexdag_lab.plain_files.rows.scorers import Scorer
 
 Disturbance = Literal["false_labels", "later_rows", "row_order"]
 

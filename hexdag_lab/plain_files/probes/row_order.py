@@ -8,9 +8,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.evidence.finding import Finding, failed, not_run
-from ..rows.labels import Array, RowNumbers, codes_of
-from ..rows.tables import column_names, read_column, write_column
+from hexdag_lab.core.evidence.finding import Finding, failed, not_run
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, codes_of
+from hexdag_lab.plain_files.rows.tables import column_names, read_column, write_column
+
 from .probed_change import ProbedChange
 
 USES_ORDER = (

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.evidence.finding import Finding, failed, passed
+from hexdag_lab.core.evidence.finding import Finding, failed, passed
+
 from .probed_change import ProbedChange
 
 MAX_REASON_LENGTH = 600  #: changed code has written parts of it, and a finding has to fit into an event

@@ -8,8 +8,9 @@ from collections.abc import Hashable, Iterator, Sequence
 from statistics import fmean
 from typing import NamedTuple, TypeVar
 
-from ...core.runs.metrics import Direction
-from ..rows.scorers import DIRECTIONS
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.rows.scorers import DIRECTIONS
+
 from .inputs import NEARLY_ALL
 from .labels import LabelField
 from .marks import MarkColumn

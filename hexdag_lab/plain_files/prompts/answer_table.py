@@ -7,9 +7,10 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
 
-from ...core.base.errors import HexdagError
-from ...core.runs.model_calls import DEFAULT_MODELS, Models
-from ...file_changes.history.history import FileHistory
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
+from hexdag_lab.file_changes.history.history import FileHistory
+
 from .calls import RecordedAnswers, RecordedCall, by_digest, decode_calls, encode_calls
 
 MAX_AGE_SECONDS = 24 * 3600  #: by which an answer of the base may be older than those of the edit

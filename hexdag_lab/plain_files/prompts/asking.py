@@ -13,17 +13,18 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.wording import counted, dollars
-from ...core.runs.model_calls import ModelRoute, Models
-from ...model_calls.broker.server import Broker
-from ...model_calls.formats.format import TokenUsage
-from ...model_calls.listener import CallListener, HeardCall
-from ...model_calls.prices import price_at, price_of
-from ...model_calls.receipts import route_of
-from ...model_calls.recorder import CallTicket, MadeResponse
-from ...model_calls.request import ModelRequest
-from ...model_calls.texts import CallTexts
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.runs.model_calls import ModelRoute, Models
+from hexdag_lab.model_calls.broker.server import Broker
+from hexdag_lab.model_calls.formats.format import TokenUsage
+from hexdag_lab.model_calls.listener import CallListener, HeardCall
+from hexdag_lab.model_calls.prices import price_at, price_of
+from hexdag_lab.model_calls.receipts import route_of
+from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.texts import CallTexts
+
 from .calls import RecordedCall, cost_of
 from .recorders import AnsweredTicket
 

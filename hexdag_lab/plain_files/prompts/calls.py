@@ -10,20 +10,21 @@ from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
-from ...core.base.codec import decode, encode
-from ...core.base.errors import SchemaError
-from ...core.evidence.row_changes import CostOfPass
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import DEFAULT_MODELS, CallReceipt, CallSource, CallText, Models
-from ...core.runs.value import Kept
-from ...model_calls.formats.format import TokenUsage
-from ...model_calls.listener import HeardCall
-from ...model_calls.prices import price_at
-from ...model_calls.receipts import name_for_journal, receipt_for
-from ...model_calls.recorder import MadeResponse
-from ...model_calls.request import schema_order
-from ...model_calls.texts import CallTexts, encode_batch
-from ...runtime.publish.call_list import CallList
+from hexdag_lab.core.base.codec import decode, encode
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallReceipt, CallSource, CallText, Models
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls.formats.format import TokenUsage
+from hexdag_lab.model_calls.listener import HeardCall
+from hexdag_lab.model_calls.prices import price_at
+from hexdag_lab.model_calls.receipts import name_for_journal, receipt_for
+from hexdag_lab.model_calls.recorder import MadeResponse
+from hexdag_lab.model_calls.request import schema_order
+from hexdag_lab.model_calls.texts import CallTexts, encode_batch
+from hexdag_lab.runtime.publish.call_list import CallList
+
 from .words import words_of
 
 _ONE_TOKEN = re.compile(r'"(max\w+tokens|num_predict)": ?1\b', re.IGNORECASE)

@@ -6,16 +6,17 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook, statements_of
-from ...core.dag.code.syntax import first_line
-from ...core.dag.regions import RegionKey, region_name
-from ...core.studies.plan_parts import PromptText
-from ...core.studies.prompt_rules import copies_row
-from ...core.studies.prompt_search import find_prompt_texts
-from ...file_changes.history.settings import name_of, read_settings
-from ..source.cells import PlainFile
-from ..source.request import FileRequest
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook, statements_of
+from hexdag_lab.core.dag.code.syntax import first_line
+from hexdag_lab.core.dag.regions import RegionKey, region_name
+from hexdag_lab.core.studies.plan_parts import PromptText
+from hexdag_lab.core.studies.prompt_rules import copies_row
+from hexdag_lab.core.studies.prompt_search import find_prompt_texts
+from hexdag_lab.file_changes.history.settings import name_of, read_settings
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.plain_files.source.request import FileRequest
+
 from .scored_pass import ScoredPass
 
 RULE = "no-prompt"

@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.base.wording import counted, listed
-from ...core.dag.cells import Place
-from ...core.evidence.finding import Finding, caution, failed, not_run, passed, remark
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import Finding, caution, failed, not_run, passed, remark
+
 from .alignment import AlignedScore, is_same_label
 from .labels import tell_each_other
 from .probe import ReplayProbe

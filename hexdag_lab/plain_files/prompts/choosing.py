@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from statistics import fmean
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import Place
-from ...core.runs.metrics import Direction
-from ..rows.units import names_metric
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.rows.units import names_metric
+
 from .alignment import AlignedScore, direction_by_name
 from .inputs import NEARLY_ALL
 from .row_map import CallSweep, RowMap

@@ -10,13 +10,14 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.row_changes import ChangedRow, RowChanges, row_changes
-from ...core.evidence.verdict_rule import CONFIDENCE
-from ...core.runs.model_calls import Models
-from ...worker.scores.comparison import Values, compared, margin_of_score
-from ...worker.scores.score import Score, score
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.row_changes import ChangedRow, RowChanges, row_changes
+from hexdag_lab.core.evidence.verdict_rule import CONFIDENCE
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.worker.scores.comparison import Values, compared, margin_of_score
+from hexdag_lab.worker.scores.score import Score, score
+
 from .calls import cost_of
 from .scored_pass import AnsweredRow, ScoredPass
 from .values import Scalar

@@ -16,9 +16,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...core.dag.code.syntax import Function
-from ..rows.units import Units
-from ..running.tracing.watching import MetricCall
+from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.plain_files.rows.units import Units
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall
+
 from .labels import LabelField
 from .marks import MarkColumn, marks_of_metric
 from .printed import TOLERANCE, PrintedNumbers

@@ -13,10 +13,11 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from ...core.dag.cells import Place
-from ...core.dag.code.slicing import changed_by
-from ...core.dag.code.syntax import Function
-from ...model_calls.formats import format_of
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.dag.code.slicing import changed_by
+from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.model_calls.formats import format_of
+
 from .calls import RecordedCall
 from .recorders import without_volatile
 from .row_map import RowMap

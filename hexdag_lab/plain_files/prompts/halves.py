@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 from hashlib import sha256
 from typing import NamedTuple
 
-from ...core.studies.plan_parts import PromptFacts
+from hexdag_lab.core.studies.plan_parts import PromptFacts
+
 from .figures import group_rows
 from .scored_pass import AnsweredRow, ScoredPass
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...lab.kernel import in_kernel
-from ...model_calls import tap
-from ...model_calls.listener import CallListener, HeardCall
-from ...model_calls.recorder import start_recording
+from hexdag_lab.lab.kernel import in_kernel
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.listener import CallListener, HeardCall
+from hexdag_lab.model_calls.recorder import start_recording
+
 from .calls import RecordedAnswers, RecordedCall
 
 MAX_REQUESTS = 50_000  #: of more, the oldest are forgotten

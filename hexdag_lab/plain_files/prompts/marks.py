@@ -12,8 +12,9 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
-from ...core.runs.metrics import Direction
-from ..running.tracing.watching import MetricCall, is_metric
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall, is_metric
+
 from .printed import PrintedNumbers
 from .row_map import Order, RowMap, RowTurn
 from .tracer import DeclaredScore, Iteration, RunPoint, ValueTracer

@@ -6,9 +6,10 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterator
 from typing import NamedTuple
 
-from ...model_calls.recorder import CallTicket, MadeResponse, Recorder
-from ...model_calls.request import ModelRequest
-from ...model_calls.texts import CallTexts
+from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse, Recorder
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.texts import CallTexts
+
 from .alignment import AlignedScore, find_predictions
 from .calls import RecordedCall, by_digest
 from .grader import find_reached

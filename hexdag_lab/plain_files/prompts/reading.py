@@ -8,8 +8,9 @@ from itertools import pairwise
 from math import isclose
 from statistics import fmean
 
-from ...core.base.errors import Refused
-from ..rows.scorers import LibraryScorer
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
+
 from .alignment import AlignedScore, Aligner, find_predictions
 from .checks import PassFacts, run_pass_checks
 from .choosing import FileScores, NamedScore, certainty_of, code_of

@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from pathlib import Path
 
-from ...model_calls.listener import CallListener, HeardCall
-from ...model_calls.recorder import CallEnd, CallTicket, MadeResponse, done_future
-from ...model_calls.request import ModelRequest
-from ...model_calls.response import ResponseReader
-from ...model_calls.texts import CallTexts
+from hexdag_lab.model_calls.listener import CallListener, HeardCall
+from hexdag_lab.model_calls.recorder import CallEnd, CallTicket, MadeResponse, done_future
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.response import ResponseReader
+from hexdag_lab.model_calls.texts import CallTexts
+
 from .calls import RecordedAnswers, RecordedCall, encode_calls
 
 #: What differs from one run to the next: a time of day, a Unix time, a UUID.

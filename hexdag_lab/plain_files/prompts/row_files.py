@@ -6,8 +6,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from ...file_changes.history.settings import read_settings, text_of
-from ..source.bases.base_settings import TABLE_SUFFIXES
+from hexdag_lab.file_changes.history.settings import read_settings, text_of
+from hexdag_lab.plain_files.source.bases.base_settings import TABLE_SUFFIXES
+
 from .scored_pass import ScoredPass
 from .words import words_of
 

@@ -7,10 +7,11 @@ from hashlib import sha256
 from statistics import fmean
 from typing import Literal, NamedTuple
 
-from ...core.dag.cells import Place
-from ...core.evidence.finding import Finding
-from ...core.runs.metrics import Direction
-from ..rows.scorers import LibraryScorer
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
+
 from .calls import RecordedCall
 from .grader import Grader
 from .values import Scalar

@@ -8,10 +8,10 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
-from ...core.dag.code.syntax import Function
-from ...file_changes.history.own_calls import ENTRY_POINTS
-from ..running.tracing.hooks import RawSite
-from ..running.tracing.instrument import site_text
+from hexdag_lab.core.dag.code.syntax import Function
+from hexdag_lab.file_changes.history.own_calls import ENTRY_POINTS
+from hexdag_lab.plain_files.running.tracing.hooks import RawSite
+from hexdag_lab.plain_files.running.tracing.instrument import site_text
 
 TRACER = "__hexdag_rows__"  #: the name of the tracer among the builtins
 Tree = TypeVar("Tree", bound=ast.AST)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 
-from ...model_calls.request import ModelRequest
-from ...model_calls.texts import CallTexts
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.texts import CallTexts
+
 from .calls import RecordedCall
 from .words import words_of
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ...core.dag.cells import Place
+from hexdag_lab.core.dag.cells import Place
+
 from .probe import FileReplay
 from .sites import CodeStatement
 from .tracer import ValueTracer

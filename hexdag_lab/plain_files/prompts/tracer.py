@@ -17,11 +17,12 @@ from itertools import count, islice, repeat
 from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
-from ...worker.scores.score_rows import as_column
-from ..running.tracing import hooks
-from ..running.tracing.following import her_frames, is_hers
-from ..running.tracing.trace import SeenScore
-from ..running.tracing.watching import MetricCall
+from hexdag_lab.plain_files.running.tracing import hooks
+from hexdag_lab.plain_files.running.tracing.following import her_frames, is_hers
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall
+from hexdag_lab.worker.scores.score_rows import as_column
+
 from .calls import RecordedCall
 from .sites import TRACER, CodePosition, CodeSites
 from .values import (

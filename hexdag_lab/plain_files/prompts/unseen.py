@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.base.wording import counted
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import counted
+
 from .values import MIN_ROWS
 
 RULE = "no-rows"

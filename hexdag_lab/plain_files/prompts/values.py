@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import is_library_file
 
 Scalar = str | bool | int | float | None
 FieldPath = tuple[Any, ...]

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import FileCheck
-from ...core.evidence.file_history import RecordedScore
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.version import FileVersion
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.core.evidence.file_history import RecordedScore
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.version import FileVersion
 
 
 def describe_new_rows(check: FileCheck, version: FileVersion, history: FileHistory) -> str:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.cost_text import price_change, trade_off
-from ...core.evidence.digits import rounded_change, rounded_interval
-from ...core.evidence.figures import HoldoutVerdict
-from ...core.evidence.file_check import BaseComparison, MainScore
-from ...core.evidence.finding import Finding, Reader, worst_first
-from ...core.evidence.keep_rule import KeepReason
-from ...core.evidence.row_text import MIN_TELLING_ROWS
-from ...core.evidence.text import rows_name, uses_line
-from ...core.evidence.verdict_rule import CONFIDENCE
-from ...core.runs.metrics import better
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.cost_text import price_change, trade_off
+from hexdag_lab.core.evidence.digits import rounded_change, rounded_interval
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.evidence.file_check import BaseComparison, MainScore
+from hexdag_lab.core.evidence.finding import Finding, Reader, worst_first
+from hexdag_lab.core.evidence.keep_rule import KeepReason
+from hexdag_lab.core.evidence.row_text import MIN_TELLING_ROWS
+from hexdag_lab.core.evidence.text import rows_name, uses_line
+from hexdag_lab.core.evidence.verdict_rule import CONFIDENCE
+from hexdag_lab.core.runs.metrics import better
 
 EditOutcome = Literal["proven", "kept", "rejected", "open"]
 """What the answer comes to. A "kept" edit has no proven gain, and an "open" one is for the user to decide."""

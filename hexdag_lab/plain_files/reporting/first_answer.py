@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import Finding, Reader, worst_first
-from ..judging.summary import once_for_each_place
-from ..judging.versions import BaseScore, VersionJudge
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding, Reader, worst_first
+from hexdag_lab.plain_files.judging.summary import once_for_each_place
+from hexdag_lab.plain_files.judging.versions import BaseScore, VersionJudge
+
 from .report_text import ReportText, spell_advice, spell_problem
 
 if TYPE_CHECKING:
-    from ..facts.result import CheckOutcome
+    from hexdag_lab.plain_files.facts.result import CheckOutcome
 
 BEING_CONFIRMED = "First answer, being confirmed"
 NOT_CONFIRMED = "First answer, not confirmed"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections import Counter
 
-from ...file_changes.history.code import FileCode, code_lines
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.version import FileVersion
+from hexdag_lab.file_changes.history.code import FileCode, code_lines
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.version import FileVersion
 
 _WORD = re.compile(r"\d[\w.]*|\w+")
 

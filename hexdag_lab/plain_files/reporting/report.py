@@ -13,30 +13,31 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base import screens
-from ...core.base.errors import Refused
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.file_check import FileCheck, MainScore, finite
-from ...core.evidence.file_history import VersionOrigin
-from ...core.evidence.finding import Finding
-from ...core.evidence.fix_summary import FixSummary
-from ...core.runs.model_calls import Models
-from ...core.runs.model_errors import ModelErrors
-from ...file_changes.history.code import FileCode
-from ...file_changes.history.diffs import unified_diff
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.version import FileVersion
-from ...lab import Lab, ProposalHandle, Run
-from ...lab.kernel import in_main_thread, public_names
-from ...lab.tracebacks import short_refusals
-from ...runtime.publish.call_list import CallList
-from ..judging.first_stage import CheckedFile
-from ..judging.summary import once_for_each_place, place_of, summarize
-from ..judging.versions import JudgedVersion
-from ..prompts.calls import list_calls
-from ..source.edits import changed_cells
-from ..source.request import FileRequest
-from ..source.waves.marks import MarkedCells, mark_cells
+from hexdag_lab.core.base import screens
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.file_check import FileCheck, MainScore, finite
+from hexdag_lab.core.evidence.file_history import VersionOrigin
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.runs.model_errors import ModelErrors
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.diffs import unified_diff
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.lab import Lab, ProposalHandle, Run
+from hexdag_lab.lab.kernel import in_main_thread, public_names
+from hexdag_lab.lab.tracebacks import short_refusals
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile
+from hexdag_lab.plain_files.judging.summary import once_for_each_place, place_of, summarize
+from hexdag_lab.plain_files.judging.versions import JudgedVersion
+from hexdag_lab.plain_files.prompts.calls import list_calls
+from hexdag_lab.plain_files.source.edits import changed_cells
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells, mark_cells
+from hexdag_lab.runtime.publish.call_list import CallList
+
 from .changed_data import describe_new_rows
 from .edit_text import EditText
 from .rejected_edit import find_rejected_edit
@@ -138,7 +139,9 @@ class Report:
     @property
     def run(self) -> Run:
         """The run that has the file's fixes. Its `pull` writes the approved ones. The first use opens the lab."""
-        from ..fixes.fix_run import run_of_file  # the fixes load pandas, and a kept report needs neither
+        from hexdag_lab.plain_files.fixes.fix_run import (
+            run_of_file,  # the fixes load pandas, and a kept report needs neither
+        )
 
         return run_of_file(self._open_lab(), FileCode(Path(self.request.path), self.request.file.texts, {}))
 
@@ -183,7 +186,7 @@ class Report:
             prompts=file.prompts,
             remaining=tuple(finding for finding in failed if place_of(finding) not in removed),
         )
-        from ..fixes.fix_run import propose_fix
+        from hexdag_lab.plain_files.fixes.fix_run import propose_fix
 
         return propose_fix(self._open_lab(), old, new, summary)
 

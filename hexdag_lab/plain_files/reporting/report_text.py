@@ -7,17 +7,26 @@ from dataclasses import replace
 from math import isfinite
 from typing import NamedTuple
 
-from ...core.base.safe_text import safe_line
-from ...core.base.word_diff import Stretch, excerpt, marked_lines
-from ...core.base.wording import counted
-from ...core.evidence.cost_text import cost_line, price_advice, spell_models
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, first_mistake, spell_options
-from ...core.evidence.row_changes import CostOfPass, RowChanges
-from ...core.evidence.row_text import MIN_TELLING_ROWS, prove_little, row_lines
-from ...core.machine.explain.markdown import as_text, changed_words, diff_fold, with_code
-from ...core.runs.metrics import better
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.word_diff import Stretch, excerpt, marked_lines
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.evidence.cost_text import cost_line, price_advice, spell_models
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import (
+    MARKS,
+    Finding,
+    FindingState,
+    Reader,
+    count_passed,
+    first_mistake,
+    spell_options,
+)
+from hexdag_lab.core.evidence.row_changes import CostOfPass, RowChanges
+from hexdag_lab.core.evidence.row_text import MIN_TELLING_ROWS, prove_little, row_lines
+from hexdag_lab.core.machine.explain.markdown import as_text, changed_words, diff_fold, with_code
+from hexdag_lab.core.runs.metrics import better
+
 from .edit_text import EditText
 
 MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB

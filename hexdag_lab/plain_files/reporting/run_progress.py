@@ -6,14 +6,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ...core.evidence.file_check import FileCheck, MainScore
-from ...core.evidence.finding import Finding
-from ..source.request import FileRequest
-from ..source.waves.marks import MarkedCells, mark_cells
+from hexdag_lab.core.evidence.file_check import FileCheck, MainScore
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells, mark_cells
+
 from .first_answer import FirstAnswer
 
 if TYPE_CHECKING:
-    from ..facts.result import CheckOutcome
+    from hexdag_lab.plain_files.facts.result import CheckOutcome
 
 
 class RunProgress:

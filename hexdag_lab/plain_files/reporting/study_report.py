@@ -5,16 +5,17 @@ from __future__ import annotations
 from contextlib import ExitStack
 from dataclasses import replace
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.file_check import BaseComparison, finite
-from ...core.studies.plan_parts import LastEdit
-from ...file_changes.histories import history_in_store
-from ...lab import Lab
-from ..judging.first_stage import PlannedFile, Reporter
-from ..judging.versions import VersionJudge
-from ..prompts.answer_table import AnswerTable
-from ..source.request import FileRequest
-from ..study.driver import Driver
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.file_check import BaseComparison, finite
+from hexdag_lab.core.studies.plan_parts import LastEdit
+from hexdag_lab.file_changes.histories import history_in_store
+from hexdag_lab.lab import Lab
+from hexdag_lab.plain_files.judging.first_stage import PlannedFile, Reporter
+from hexdag_lab.plain_files.judging.versions import VersionJudge
+from hexdag_lab.plain_files.prompts.answer_table import AnswerTable
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.study.driver import Driver
+
 from .report import Report
 
 

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import is_library_file
 
 Array = NDArray[Any]
 RowNumbers = NDArray[np.intp]
@@ -265,7 +265,7 @@ def _tables_in(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:
 
 def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> list[int]:
     """Return the positions of the test rows that equal a training row in all parts; none if that cannot be told."""
-    from ...worker.scores.row_hashes import mixed, row_hashes
+    from hexdag_lab.worker.scores.row_hashes import mixed, row_hashes
 
     def hash_rows(rows: RowNumbers) -> Array:
         combined = np.zeros(len(rows), np.uint64)

@@ -8,7 +8,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...worker.scores.row_hashes import mixed
+from hexdag_lab.worker.scores.row_hashes import mixed
+
 from .labels import Array, RowNumbers, length, take
 from .tables import as_frame, hash_values
 

@@ -14,8 +14,9 @@ import cloudpickle
 import numpy as np
 import pandas as pd
 
-from ...core.base.errors import Refused
-from ...core.runs.metrics import Direction
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.runs.metrics import Direction
+
 from .labels import Array, as_array, has_plain_values, length
 from .tables import is_table
 from .units import Units

@@ -13,7 +13,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.own_code import package_of
+
 from .labels import Array, RowNumbers, length, take
 
 MAX_DEPTH = 4  #: of the containers and objects in which tables are looked for

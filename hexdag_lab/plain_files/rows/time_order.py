@@ -11,7 +11,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...worker.scores.score import BLOCKS
+from hexdag_lab.worker.scores.score import BLOCKS
+
 from .arrangement import Arrangement, Fold, named_columns, ranks_of
 from .labels import Array, RowNumbers, codes_of
 

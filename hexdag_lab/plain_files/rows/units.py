@@ -8,7 +8,7 @@ from functools import lru_cache
 from math import sqrt
 from typing import NamedTuple
 
-from ...core.dag.cells import statements_of
+from hexdag_lab.core.dag.cells import statements_of
 
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 _CONVERSIONS = ("float", "round")

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from ...core.base.safe_text import safe_line
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.secrets import masked_code
-from ...lab.kernel import current_shell
-from ...lab.pull.notebook_json import cells_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.pull.notebook_json import cells_of
+
 from .cells import PlainFile
 
 MAX_LINE_LENGTH = 44

@@ -9,11 +9,11 @@ from bisect import bisect
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import Place, Prompts, cells_text, is_notebook, place, statements_of
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.slicing import bound_by, read_by
-from ...core.dag.code.syntax import first_line, has_no_effect, lines_of, name_nodes, run_at_once
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import Place, Prompts, cells_text, is_notebook, place, statements_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.dag.code.syntax import first_line, has_no_effect, lines_of, name_nodes, run_at_once
 
 _MARKER = re.compile(r"\s*#\s*(%%|In ?\[)")
 _ENTRY_POINT = re.compile(r"(sys\.exit\(|raise SystemExit\()?(?P<name>\w+)\(\)\)?")

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from difflib import SequenceMatcher
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook
-from ...file_changes.history.code import FileCode, keys_by_cell, statement_key
-from ...file_changes.history.own_calls import sort_cells
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.file_changes.history.code import FileCode, keys_by_cell, statement_key
+from hexdag_lab.file_changes.history.own_calls import sort_cells
+
 from .cells import PlainFile
 
 

@@ -8,9 +8,10 @@ import tokenize
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.dag.cells import statements_of
-from ...core.dag.code.syntax import lines_of
-from ...core.evidence.finding import Finding
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.evidence.finding import Finding
+
 from .request import FileRequest
 
 _IGNORE = re.compile(r"#\s*hexdag:\s*ignore\[([^\]]*)\]")

@@ -6,9 +6,10 @@ import ast
 import re
 from collections.abc import Mapping, Sequence
 
-from ...core.base.errors import Refused
-from ...core.dag.code.syntax import assigned, bound_by, global_statements, is_node, packages_in, run_at_once
-from ...core.runs.metrics import named_direction
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.syntax import assigned, bound_by, global_statements, is_node, packages_in, run_at_once
+from hexdag_lab.core.runs.metrics import named_direction
+
 from .cells import PlainFile
 from .request import FileRequest
 

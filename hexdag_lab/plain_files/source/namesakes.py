@@ -9,7 +9,7 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path, PureWindowsPath
 
-from ...core.base.safe_text import safe_line
+from hexdag_lab.core.base.safe_text import safe_line
 
 MAX_ENTRIES = 20_000  #: a project may hold a million pictures, and this is only a hint
 MAX_NAMESAKES = 3

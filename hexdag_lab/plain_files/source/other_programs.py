@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.dag.cells import statements_of
-from ...file_changes.history.settings import path_of, read_settings, text_of
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.file_changes.history.settings import path_of, read_settings, text_of
 
 MAX_FILES = 100
 _STARTS_PROGRAM = re.compile(

@@ -8,7 +8,7 @@ from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 
-from ...core.dag.cells import statements_of
+from hexdag_lab.core.dag.cells import statements_of
 
 
 def package_of_script(path: Path, text: str) -> str:

@@ -9,11 +9,12 @@ from itertools import takewhile
 from os import PathLike
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.safe_text import safe
-from ...core.dag.cells import is_notebook
-from ...file_changes.history.paired import present_cells
-from ...lab.pull.interrupted import recover
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.file_changes.history.paired import present_cells
+from hexdag_lab.lab.pull.interrupted import recover
+
 from .cell_names import prompts_of
 from .cells import PlainFile
 from .lfs import explain_pointer

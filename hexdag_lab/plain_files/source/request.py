@@ -7,8 +7,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+
 from .cells import PlainFile
 from .packages import has_relative_import
 

@@ -7,10 +7,11 @@ from collections.abc import Iterable
 from hashlib import sha256
 from pathlib import Path
 
-from ...core.dag.cells import CELLS
-from ...core.dag.regions import tidied_regions
-from ...lab import Study
-from ...lab.pull.changed_cells import read_cells
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import tidied_regions
+from hexdag_lab.lab import Study
+from hexdag_lab.lab.pull.changed_cells import read_cells
+
 from .cells import PlainFile
 from .request import FileRequest
 

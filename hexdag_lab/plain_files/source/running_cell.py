@@ -14,12 +14,12 @@ from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.syntax import lines_of
-from ...lab.kernel import current_shell, in_kernel
-from ...lab.notebook.follower import notebook_name
-from ...lab.pull.notebook_json import cells_of
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.lab.kernel import current_shell, in_kernel
+from hexdag_lab.lab.notebook.follower import notebook_name
+from hexdag_lab.lab.pull.notebook_json import cells_of
 
 SAVED_WITHIN = 2.0  #: seconds; our extension saves an edited notebook when this cell is run
 RUN_ALL_PATIENCE = 3  #: times as long, if a saved cell has surely been edited; her cells compete with the save

@@ -7,9 +7,10 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.dag.cells import is_notebook
-from ...lab.kernel import current_shell
-from ...lab.pull.notebook_json import cells_of
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.pull.notebook_json import cells_of
+
 from .cell_names import latest_runs
 from .cells import PlainFile
 

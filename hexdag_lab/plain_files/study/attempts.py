@@ -6,9 +6,9 @@ import tempfile
 import zlib
 from pathlib import Path
 
-from ...core.machine.studies.control import SECOND_RUN
-from ...core.runs.sandbox import Confined, Sandbox
-from ..running.confinement.isolation import isolate, use_stand_in
+from hexdag_lab.core.machine.studies.control import SECOND_RUN
+from hexdag_lab.core.runs.sandbox import Confined, Sandbox
+from hexdag_lab.plain_files.running.confinement.isolation import isolate, use_stand_in
 
 
 def enter_attempt(sandbox: Sandbox | None, confined: Confined, code: str) -> None:

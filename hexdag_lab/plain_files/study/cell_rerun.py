@@ -6,15 +6,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...file_changes.histories import open_history
-from ...file_changes.history.code import is_same_version
-from ...file_changes.history.reading import read_code
-from ...lab import Lab, Study
-from ...lab.lab import connection_of
-from ...lab.source_check import changed_data
-from ..source.request import FileRequest
-from ..source.run_all import is_repeat
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.code import is_same_version
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.lab import Lab, Study
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.source_check import changed_data
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import is_repeat
+
 from .earlier_studies import outdated_by, studies_of_file
 from .options import StudyOptions
 

@@ -9,14 +9,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.base.wording import listed
-from ...core.dag.cells import Place
-from ...core.evidence.finding import AGAIN, Finding, Option, caution, doubt, failed, not_run, passed, remark
-from ..probes import run_probes
-from ..probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of
-from ..rows.labels import Array
-from ..running.replay.inputs import LeaksInput
-from ..running.replay.leak_checks import source_leak
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import AGAIN, Finding, Option, caution, doubt, failed, not_run, passed, remark
+from hexdag_lab.plain_files.probes import run_probes
+from hexdag_lab.plain_files.probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.running.replay.inputs import LeaksInput
+from hexdag_lab.plain_files.running.replay.leak_checks import source_leak
+
 from .experiment import Result
 
 # Changed code has written some of these texts, and the findings have to fit into an event.

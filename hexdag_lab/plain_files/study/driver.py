@@ -8,26 +8,34 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ...core.base.errors import HexdagError, Refused
-from ...core.base.safe_text import safe_line
-from ...core.evidence.finding import Finding
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import HoldoutUses
-from ...core.studies.terms import DEFAULT_COST
-from ...file_changes.histories import open_history
-from ...file_changes.history.code import FileCode, is_same_version
-from ...file_changes.history.proposals import score_of_plan
-from ...file_changes.history.reading import read_code
-from ...file_changes.history.settings import UNKNOWN, FileSettings
-from ...lab import Lab, Run, Study
-from ...lab.lab import connection_of
-from ...lab.study.experimenters import agents_held_back
-from ..judging.first_stage import CheckedFile, PlannedFile, PlannedPrompt, Reporter, check_file, prepare_folds
-from ..judging.folds.prepared_file import PreparedFile
-from ..judging.run_settings import settings_of_run
-from ..prompts.answer_table import AnswerTable
-from ..prompts.calls import cost_of
-from ..source.request import FileRequest
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.core.studies.terms import DEFAULT_COST
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.code import FileCode, is_same_version
+from hexdag_lab.file_changes.history.proposals import score_of_plan
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.file_changes.history.settings import UNKNOWN, FileSettings
+from hexdag_lab.lab import Lab, Run, Study
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.study.experimenters import agents_held_back
+from hexdag_lab.plain_files.judging.first_stage import (
+    CheckedFile,
+    PlannedFile,
+    PlannedPrompt,
+    Reporter,
+    check_file,
+    prepare_folds,
+)
+from hexdag_lab.plain_files.judging.folds.prepared_file import PreparedFile
+from hexdag_lab.plain_files.judging.run_settings import settings_of_run
+from hexdag_lab.plain_files.prompts.answer_table import AnswerTable
+from hexdag_lab.plain_files.prompts.calls import cost_of
+from hexdag_lab.plain_files.source.request import FileRequest
+
 from .cluster import check_cluster
 from .earlier_studies import free_run_id, studies_of_file, take_over_from_last, unfinished_study
 from .opening import open_file_study, start_file_run
@@ -37,7 +45,7 @@ from .time_limit import check_time_limit
 from .wishes import with_wishes
 
 if TYPE_CHECKING:
-    from ..facts.result import CheckOutcome
+    from hexdag_lab.plain_files.facts.result import CheckOutcome
 
 
 class DriverScreen:

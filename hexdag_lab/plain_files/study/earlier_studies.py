@@ -7,25 +7,33 @@ import re
 from collections.abc import Collection
 from pathlib import Path
 
-from ...agents import Agent
-from ...core.base.errors import AlreadyDecided, Refused
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import dollars, listed
-from ...core.dag.cells import CELLS, is_notebook
-from ...core.dag.code.syntax import lines_of
-from ...core.dag.regions import changed_regions, edited_regions, region_name
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.files import Site
-from ...lab import Lab, Study
-from ...lab.lab import connection_of
-from ...lab.notebook.own_run import run_name
-from ...lab.pull.region_merge import carry_over
-from ...lab.run_index import RunRow
-from ...lab.source_check import begins_with, changed_sources, has_module_text, has_same_code, plan_of, present_path
-from ..rows.units import names_metric
-from ..source.request import FileRequest
-from ..source.run_all import options_digest
+from hexdag_lab.agents import Agent
+from hexdag_lab.core.base.errors import AlreadyDecided, Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dollars, listed
+from hexdag_lab.core.dag.cells import CELLS, is_notebook
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.dag.regions import changed_regions, edited_regions, region_name
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.lab import Lab, Study
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.notebook.own_run import run_name
+from hexdag_lab.lab.pull.region_merge import carry_over
+from hexdag_lab.lab.run_index import RunRow
+from hexdag_lab.lab.source_check import (
+    begins_with,
+    changed_sources,
+    has_module_text,
+    has_same_code,
+    plan_of,
+    present_path,
+)
+from hexdag_lab.plain_files.rows.units import names_metric
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import options_digest
+
 from .cluster import check_cluster
 from .options import StudyOptions
 

@@ -12,27 +12,28 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.base.errors import SchemaError
-from ...core.base.wording import listed
-from ...core.dag.code.slicing import read_by
-from ...core.dag.looks import FOLD_IS_HIDDEN, split_look
-from ...core.dag.regions import RegionKey
-from ...core.dag.tidying import Tidying
-from ...core.runs.early_stop import FirstFoldRule
-from ..probes.false_labels import other_level
-from ..probes.probed_change import agree
-from ..rows.labels import Array, length, take
-from ..rows.tables import as_frame, member_at, tables_in
-from ..running.confinement.private_files import private_files
-from ..running.execution.namespace import reached
-from ..running.execution.running import Names, evaluate
-from ..running.replay.inputs import FitsInput, ProgramInput
-from ..running.replay.partial_runs import ColumnProbe, Inspection
-from ..running.replay.program import VERSION, DealtFit, EditedProgram, FileProgram, Start
-from ..running.replay.replay import Predicted, ProgramReplay, prepare_process
-from ..running.replay.scheduling import check_code, latest_start
-from ..running.replay.whole_run import WholeRun
-from ..source.cells import CellStatement, cell_statements
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.slicing import read_by
+from hexdag_lab.core.dag.looks import FOLD_IS_HIDDEN, split_look
+from hexdag_lab.core.dag.regions import RegionKey
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.runs.early_stop import FirstFoldRule
+from hexdag_lab.plain_files.probes.false_labels import other_level
+from hexdag_lab.plain_files.probes.probed_change import agree
+from hexdag_lab.plain_files.rows.labels import Array, length, take
+from hexdag_lab.plain_files.rows.tables import as_frame, member_at, tables_in
+from hexdag_lab.plain_files.running.confinement.private_files import private_files
+from hexdag_lab.plain_files.running.execution.namespace import reached
+from hexdag_lab.plain_files.running.execution.running import Names, evaluate
+from hexdag_lab.plain_files.running.replay.inputs import FitsInput, ProgramInput
+from hexdag_lab.plain_files.running.replay.partial_runs import ColumnProbe, Inspection
+from hexdag_lab.plain_files.running.replay.program import VERSION, DealtFit, EditedProgram, FileProgram, Start
+from hexdag_lab.plain_files.running.replay.replay import Predicted, ProgramReplay, prepare_process
+from hexdag_lab.plain_files.running.replay.scheduling import check_code, latest_start
+from hexdag_lab.plain_files.running.replay.whole_run import WholeRun
+from hexdag_lab.plain_files.source.cells import CellStatement, cell_statements
+
 from .first_fold import is_reproduced, limit_first_fold, reference_predictions, stop_if_hopeless
 from .fit_probe import FitProbe
 from .other_evaluation import find_other_evaluation

@@ -9,13 +9,13 @@ from contextlib import contextmanager
 import numpy as np
 import pandas as pd
 
-from ...core.base.errors import SchemaError
-from ...core.runs.early_stop import FirstFoldRule, StoppedAtFirstFold
-from ...worker.results import plain
-from ...worker.scores.comparison import compared
-from ...worker.scores.score import Score, ordered_score, rough_score
-from ..rows.labels import Array
-from ..running.replay.inputs import FitsInput, ProgramInput
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.runs.early_stop import FirstFoldRule, StoppedAtFirstFold
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.running.replay.inputs import FitsInput, ProgramInput
+from hexdag_lab.worker.results import plain
+from hexdag_lab.worker.scores.comparison import compared
+from hexdag_lab.worker.scores.score import Score, ordered_score, rough_score
 
 CONFIDENCE = 0.95  #: so one in 40 candidates that are as good as their rival is stopped
 MIN_DISTINCT_PREDICTIONS = 20  #: with fewer, two fits of random code could agree by chance

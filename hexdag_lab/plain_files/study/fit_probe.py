@@ -8,15 +8,16 @@ from collections.abc import Sequence
 import numpy as np
 import pandas as pd
 
-from ...built_in_agents.feature_finder.pipeline import FitInput
-from ...built_in_agents.feature_finder.reading import Regions
-from ...core.dag.code.slicing import bound_by
-from ..rows.labels import Array
-from ..running.replay.inputs import ProgramInput
-from ..running.replay.partial_runs import InputProbe
-from ..running.replay.program import DealtFit, EditedProgram
-from ..running.replay.replay import ProgramReplay
-from ..running.tracing.models import wrapped_by
+from hexdag_lab.built_in_agents.feature_finder.pipeline import FitInput
+from hexdag_lab.built_in_agents.feature_finder.reading import Regions
+from hexdag_lab.core.dag.code.slicing import bound_by
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.running.replay.inputs import ProgramInput
+from hexdag_lab.plain_files.running.replay.partial_runs import InputProbe
+from hexdag_lab.plain_files.running.replay.program import DealtFit, EditedProgram
+from hexdag_lab.plain_files.running.replay.replay import ProgramReplay
+from hexdag_lab.plain_files.running.tracing.models import wrapped_by
+
 from .rehearsal import Rehearsal
 
 

@@ -18,26 +18,27 @@ from typing import Any
 
 import numpy as np
 
-from ...core.base.codec import encode
-from ...core.dag.cells import CELLS, CHECKS, numbered
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.dag.tidying import Tidying
-from ...core.evidence.finding import findings_in
-from ...core.evidence.verdict_rule import CONFIDENCE
-from ...core.runs.sandbox import Measure
-from ...worker import context
-from ...worker.sandbox.confine import obstacle
-from ...worker.scores.paired import measure_pair
-from ...worker.scores.score import ordered_score, rough_score
-from ...worker.scores.score import score as score_with_interval
-from ..probes.saved_model import MAX_REASON_LENGTH
-from ..rows.scorers import Scorer
-from ..rows.tables import digest_predictions
-from ..running.confinement.child import Sender, cell_process
-from ..running.confinement.isolation import Isolation, isolate
-from ..running.execution.file_imports import file_imports
-from ..running.replay.inputs import FitsInput, LabelsInput, ProgramInput
+from hexdag_lab.core.base.codec import encode
+from hexdag_lab.core.dag.cells import CELLS, CHECKS, numbered
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.evidence.finding import findings_in
+from hexdag_lab.core.evidence.verdict_rule import CONFIDENCE
+from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.plain_files.probes.saved_model import MAX_REASON_LENGTH
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.rows.tables import digest_predictions
+from hexdag_lab.plain_files.running.confinement.child import Sender, cell_process
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation, isolate
+from hexdag_lab.plain_files.running.execution.file_imports import file_imports
+from hexdag_lab.plain_files.running.replay.inputs import FitsInput, LabelsInput, ProgramInput
+from hexdag_lab.worker import context
+from hexdag_lab.worker.sandbox.confine import obstacle
+from hexdag_lab.worker.scores.paired import measure_pair
+from hexdag_lab.worker.scores.score import ordered_score, rough_score
+from hexdag_lab.worker.scores.score import score as score_with_interval
+
 from .attempts import enter_attempt, seed_of
 from .change_checks import ChangeRuns, check_change, holds_without_duplicates
 from .experiment import FileExperiment, Result

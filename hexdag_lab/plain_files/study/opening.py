@@ -6,23 +6,24 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from ...agents import name_of
-from ...core.base.errors import HexdagError, Refused, RunFailed
-from ...core.dag.cells import ANSWERS, CELLS
-from ...core.dag.options import exact
-from ...core.machine.studies.notes import latest_notes
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import RequestKeys
-from ...file_changes.tidying.whole_file import read_whole_file
-from ...lab import Lab, Run, Study
-from ...lab.lab import connection_of
-from ...lab.source_check import gaps_between
-from ...lab.study.opening import agents_for, open_study
-from ...lab.study.terms import StudyRequest
-from ..judging.folds.prepared_file import PreparedFile
-from ..running.confinement.isolation import seen_from
-from ..source.request import FileRequest
-from ..source.run_all import code_digest, options_digest
+from hexdag_lab.agents import name_of
+from hexdag_lab.core.base.errors import HexdagError, Refused, RunFailed
+from hexdag_lab.core.dag.cells import ANSWERS, CELLS
+from hexdag_lab.core.dag.options import exact
+from hexdag_lab.core.machine.studies.notes import latest_notes
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import RequestKeys
+from hexdag_lab.file_changes.tidying.whole_file import read_whole_file
+from hexdag_lab.lab import Lab, Run, Study
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.source_check import gaps_between
+from hexdag_lab.lab.study.opening import agents_for, open_study
+from hexdag_lab.lab.study.terms import StudyRequest
+from hexdag_lab.plain_files.judging.folds.prepared_file import PreparedFile
+from hexdag_lab.plain_files.running.confinement.isolation import seen_from
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import code_digest, options_digest
+
 from .cluster import STAY_HERE, with_worker_memory
 from .earlier_studies import studies_of_file
 from .options import StudyOptions

@@ -7,15 +7,15 @@ from dataclasses import dataclass
 from math import ceil, inf
 from numbers import Real
 
-from ...agents import Agent, name_of
-from ...built_in_agents.listing import built_in_agent, built_in_names, default_agents, prompt_agents
-from ...core.runs.sandbox import Sandbox
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import experiment_limit
-from ...lab.study.short_search import NIGHT, short_search_seconds
-from ...lab.study.terms import check_limits
-from ..source.request import FileRequest
-from ..source.run_all import digest_of, options_digest
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.built_in_agents.listing import built_in_agent, built_in_names, default_agents, prompt_agents
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import experiment_limit
+from hexdag_lab.lab.study.short_search import NIGHT, short_search_seconds
+from hexdag_lab.lab.study.terms import check_limits
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.plain_files.source.run_all import digest_of, options_digest
 
 DEFAULT_TIMEOUT = 600
 TIMEOUT_IN_PASSES = 10

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ..rows.scorers import Scorer
-from ..running.replay.whole_run import WholeRun
-from ..source.printed_lines import PrintedLines, printed_lines
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.replay.whole_run import WholeRun
+from hexdag_lab.plain_files.source.printed_lines import PrintedLines, printed_lines
 
 SPLITS_AGAIN = (
     "The changed file splits the rows again without a seed, so it would get other test rows. Split them only once."

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ...core.dag.code_review import libraries_in
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import ProjectFacts
-from ..judging.loading_files import loading_of, project_root
-from ..running.confinement.private_copy import is_shared_folder
-from ..source.project.installed import modules_of
-from ..source.project.requirements import installed_by, requirement_files, requirements_in
-from ..source.request import FileRequest
+from hexdag_lab.core.dag.code_review import libraries_in
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import ProjectFacts
+from hexdag_lab.plain_files.judging.loading_files import loading_of, project_root
+from hexdag_lab.plain_files.running.confinement.private_copy import is_shared_folder
+from hexdag_lab.plain_files.source.project.installed import modules_of
+from hexdag_lab.plain_files.source.project.requirements import installed_by, requirement_files, requirements_in
+from hexdag_lab.plain_files.source.request import FileRequest
 
 
 def read_project(request: FileRequest, plan: FilePlan) -> ProjectFacts:

@@ -15,24 +15,25 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...core.base.codec import decode, encode
-from ...core.base.errors import SchemaError
-from ...core.base.wording import counted, listed
-from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.evidence.finding import Finding, caution, failed, passed
-from ...core.evidence.row_changes import CostOfPass
-from ...core.runs.model_calls import ModelRoute
-from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.question import ask_model
-from ...worker import context
-from ...worker.context import Skip
-from ...worker.scores.score import Score
-from ...worker.scores.score import score as score_with_interval
-from ..prompts.calls import RecordedCall, cost_of, encode_calls
-from ..prompts.figures import group_rows
-from ..prompts.scored_pass import AnsweredRow, ScoredPass
+from hexdag_lab.core.base.codec import decode, encode
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import counted, listed
+from hexdag_lab.core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.evidence.finding import Finding, caution, failed, passed
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.runs.model_calls import ModelRoute
+from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
+from hexdag_lab.model_calls.question import ask_model
+from hexdag_lab.plain_files.prompts.calls import RecordedCall, cost_of, encode_calls
+from hexdag_lab.plain_files.prompts.figures import group_rows
+from hexdag_lab.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass
+from hexdag_lab.worker import context
+from hexdag_lab.worker.context import Skip
+from hexdag_lab.worker.scores.score import Score
+from hexdag_lab.worker.scores.score import score as score_with_interval
+
 from .attempts import enter_attempt
 from .graph import cells
 from .prompt_pass import AnsweredHalf, HalfPass, PromptProgram

@@ -10,32 +10,33 @@ from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
 
-from ...core.base.errors import Refused
-from ...core.base.secrets import is_secret_name
-from ...core.base.wording import dollars
-from ...core.dag.cells import ROW_INPUTS
-from ...core.evidence.finding import Finding, Option, caution
-from ...core.evidence.row_changes import CostOfPass
-from ...core.runs.model_calls import ModelRoute, Models, advise_price
-from ...core.runs.sandbox import Sandbox
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.plan_parts import PromptFacts
-from ...core.studies.prompt_literals import is_code
-from ...core.studies.terms import StudyCalls
-from ...file_changes.history.settings import path_of
-from ...model_calls.receipts import route_of
-from ...model_calls.request import ModelRequest
-from ..facts.recorded_run import RecordedRun
-from ..facts.variant import Variant
-from ..judging.first_stage import PlannedPrompt
-from ..judging.folds.prepared_file import PreparedFile
-from ..judging.prompt_plan import cost_of_rows, with_halves
-from ..judging.reruns import readable_inputs
-from ..prompts.answer_table import MAX_AGE_SECONDS
-from ..prompts.asking import MissingRequest
-from ..prompts.halves import Halves, counted_rows, deal_rows
-from ..running.confinement.child import Sender
-from ..running.confinement.isolation import Isolation, seen_from
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.dag.cells import ROW_INPUTS
+from hexdag_lab.core.evidence.finding import Finding, Option, caution
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.runs.model_calls import ModelRoute, Models, advise_price
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import PromptFacts
+from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.core.studies.terms import StudyCalls
+from hexdag_lab.file_changes.history.settings import path_of
+from hexdag_lab.model_calls.receipts import route_of
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.first_stage import PlannedPrompt
+from hexdag_lab.plain_files.judging.folds.prepared_file import PreparedFile
+from hexdag_lab.plain_files.judging.prompt_plan import cost_of_rows, with_halves
+from hexdag_lab.plain_files.judging.reruns import readable_inputs
+from hexdag_lab.plain_files.prompts.answer_table import MAX_AGE_SECONDS
+from hexdag_lab.plain_files.prompts.asking import MissingRequest
+from hexdag_lab.plain_files.prompts.halves import Halves, counted_rows, deal_rows
+from hexdag_lab.plain_files.running.confinement.child import Sender
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation, seen_from
+
 from .prompt_graph import HalfInput, served_models
 from .prompt_pass import HalfPass, PromptProgram
 

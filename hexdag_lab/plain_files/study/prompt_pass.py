@@ -19,34 +19,34 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, SchemaError
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.syntax import lines_of
-from ...core.runs.model_calls import Models
-from ...core.runs.sandbox import Sandbox
-from ...core.studies.prompt_literals import is_code
-from ...file_changes.history.settings import path_of
-from ...model_calls import tap
-from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.listener import HeardCall
-from ...model_calls.recorder import CallEnd, CallTicket, MadeResponse, Recorder, current_recorder, done_future
-from ...model_calls.request import ModelRequest
-from ...model_calls.response import ResponseReader, read_response
-from ..facts.recorded_run import RecordedRun
-from ..facts.variant import Variant
-from ..judging.prompt_process import MIN_ROW_LIMIT, ROWS_FOR_EACH_CALL, TracedRun
-from ..prompts.calls import RecordedCall, by_digest
-from ..prompts.reading import read_pass
-from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
-from ..prompts.row_map import RowMap
-from ..prompts.scored_pass import AnsweredRow, ScoredPass
-from ..prompts.sites import CodeSites
-from ..prompts.stand_ins import StandIns
-from ..prompts.traced_file import TracedFile
-from ..prompts.tracer import ValueTracer
-from ..running.confinement.isolation import Isolation
-from ..running.execution.generators import generator_states
-from ..running.replay.replay import prepare_process
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.runs.model_calls import Models
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.core.studies.prompt_literals import is_code
+from hexdag_lab.file_changes.history.settings import path_of
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
+from hexdag_lab.model_calls.listener import HeardCall
+from hexdag_lab.model_calls.recorder import CallEnd, CallTicket, MadeResponse, Recorder, current_recorder, done_future
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.response import ResponseReader, read_response
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.prompt_process import MIN_ROW_LIMIT, ROWS_FOR_EACH_CALL, TracedRun
+from hexdag_lab.plain_files.prompts.calls import RecordedCall, by_digest
+from hexdag_lab.plain_files.prompts.reading import read_pass
+from hexdag_lab.plain_files.prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
+from hexdag_lab.plain_files.prompts.row_map import RowMap
+from hexdag_lab.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass
+from hexdag_lab.plain_files.prompts.sites import CodeSites
+from hexdag_lab.plain_files.prompts.stand_ins import StandIns
+from hexdag_lab.plain_files.prompts.traced_file import TracedFile
+from hexdag_lab.plain_files.prompts.tracer import ValueTracer
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.execution.generators import generator_states
+from hexdag_lab.plain_files.running.replay.replay import prepare_process
 
 BAD_REQUEST = 400
 #: Whether the latest call of this thread or task has left the process. If not, no rate limit needs a pause.

@@ -9,13 +9,13 @@ from typing import Any
 
 import numpy as np
 
-from ...core.dag.code.slicing import bound_by, read_by
-from ..rows.labels import length, take
-from ..running.replay.program import SideStatement
-from ..running.replay.replay import ProgramReplay, RunEnded
-from ..running.tracing.following import OwnerCall
-from ..running.tracing.watching import MetricCall
-from ..source.cells import CellStatement
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.plain_files.rows.labels import length, take
+from hexdag_lab.plain_files.running.replay.program import SideStatement
+from hexdag_lab.plain_files.running.replay.replay import ProgramReplay, RunEnded
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall
+from hexdag_lab.plain_files.source.cells import CellStatement
 
 MAX_FITTED_ROWS = 300
 

@@ -8,12 +8,12 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
-from ...core.dag.cells import is_notebook
-from ...core.dag.code.syntax import Function, ImportStatement
-from ...core.dag.tidying import Tidying
-from ..running.replay.program import FileProgram, statement_keys
-from ..running.tracing.following import CallRoute
-from ..source.cells import CellStatement, PlainFile
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.plain_files.running.replay.program import FileProgram, statement_keys
+from hexdag_lab.plain_files.running.tracing.following import CallRoute
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
 
 CountedDump = tuple[str, int]  #: a statement as `statement_keys` has it
 

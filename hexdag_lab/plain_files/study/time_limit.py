@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from math import ceil
 
-from ...core.base.wording import span
-from ...core.evidence.finding import AGAIN, Finding, Option, caution
-from ...core.studies.file_plan import FilePlan
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.evidence.finding import AGAIN, Finding, Option, caution
+from hexdag_lab.core.studies.file_plan import FilePlan
 
 MIN_EXPERIMENTS = 10  #: with fewer, a search seldom finds anything
 HEADROOM = 1.5  #: the next estimate may be higher, and she who has followed the advice should not get it again

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from dataclasses import replace
 
-from ...agents import Agent, name_of
-from ...core.base.errors import Refused
-from ...core.base.wording import listed
-from ...core.evidence.finding import Finding, Option, remark
-from ...core.studies.file_plan import FilePlan
-from ...lab.study.built_in import BuiltInExperiments
+from hexdag_lab.agents import Agent, name_of
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.evidence.finding import Finding, Option, remark
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.lab.study.built_in import BuiltInExperiments
+
 from .options import StudyOptions
 
 MAX_NAMED = 3  #: files in one sentence

@@ -19,39 +19,40 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
-from ...blobs import WriteGate
-from ...core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
-from ...core.base.field_types import builtin, checked, checked_as, encodable
-from ...core.base.limits import MOST_REASON, long_reason
-from ...core.base.wording import shortened
-from ...core.dag.catalog import Catalog
-from ...core.dag.changeset import Changeset
-from ...core.machine import messages as ms
-from ...core.machine.case_tests.review import ended_test
-from ...core.machine.events import AnyEvent, RunFinished, SeatTaken
-from ...core.machine.evolve import is_hooked
-from ...core.machine.explain.story import seen_by
-from ...core.machine.messages import Message
-from ...core.machine.proposals.advice import reviewer_seats
-from ...core.machine.proposals.proposals import REST, takes_ballot
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, Request
-from ...core.proposals.turn import AgentTurn
-from ...core.runs.agent_calls import Call
-from ...core.runs.model_calls import CallIntent
-from ...core.runs.value import Kept
-from ...core.votes.agent import ANSWER_SECONDS, Seat
-from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
-from ...pickling.ship import parameters_of
-from ...ports import StoreAway
-from ...worker.context import check_printable
-from ...worker.failures import message_of
-from ...worker.reporter.agent_link import AgentLink
-from ..artifacts.shipping import Shipping
-from ..publish.question_view import QuestionView
-from ..publish.run_view import ProposalView, RunView
-from ..publish.tested_cases import CasesResult
-from ..thread import on_thread, started
+from hexdag_lab.blobs import WriteGate
+from hexdag_lab.core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
+from hexdag_lab.core.base.field_types import builtin, checked, checked_as, encodable
+from hexdag_lab.core.base.limits import MOST_REASON, long_reason
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.review import ended_test
+from hexdag_lab.core.machine.events import AnyEvent, RunFinished, SeatTaken
+from hexdag_lab.core.machine.evolve import is_hooked
+from hexdag_lab.core.machine.explain.story import seen_by
+from hexdag_lab.core.machine.messages import Message
+from hexdag_lab.core.machine.proposals.advice import reviewer_seats
+from hexdag_lab.core.machine.proposals.proposals import REST, takes_ballot
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, Request
+from hexdag_lab.core.proposals.turn import AgentTurn
+from hexdag_lab.core.runs.agent_calls import Call
+from hexdag_lab.core.runs.model_calls import CallIntent
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
+from hexdag_lab.core.votes.ballot import Ballot, Choice, ceiling, choice_of
+from hexdag_lab.pickling.ship import parameters_of
+from hexdag_lab.ports import StoreAway
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.publish.question_view import QuestionView
+from hexdag_lab.runtime.publish.run_view import ProposalView, RunView
+from hexdag_lab.runtime.publish.tested_cases import CasesResult
+from hexdag_lab.runtime.thread import on_thread, started
+from hexdag_lab.worker.context import check_printable
+from hexdag_lab.worker.failures import message_of
+from hexdag_lab.worker.reporter.agent_link import AgentLink
+
 from .prompts import BadCase, change_prompts, find_prompts, read_bad_cases
 
 T = TypeVar("T")

@@ -10,29 +10,29 @@ from math import inf
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
-from ...core.base.canon import hash_of
-from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import margin_of, rounded_pair
-from ...core.machine.explain.dry_runs import marked, status_text
-from ...core.machine.explain.review import new_code, set_by_hand
-from ...core.machine.explain.title import change_without_reasons
-from ...core.machine.questions.questions import may_answer, unanswered
-from ...core.machine.queues.state import QueueState
-from ...core.machine.queues.troubles import failed_shared_nodes, load_failures
-from ...core.machine.state import RunState
-from ...core.machine.studies.control import describe_control
-from ...core.machine.studies.finding import noise_of
-from ...core.machine.studies.idle import why_idle
-from ...core.machine.studies.opening import evidence_now
-from ...core.machine.studies.state import StudyState
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.runs.experiment import BASELINE, ControlOutcome
-from ...core.runs.question import Question
-from ...core.runs.run import NodeState, RunStatus
-from ...core.studies.terms import describe_count, parent_of
-from ...core.votes.agent import Role, Seat
-from ...core.votes.policies.people import deadline_of
-from ...core.votes.policy import Electorate
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
+from hexdag_lab.core.machine.explain.dry_runs import marked, status_text
+from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
+from hexdag_lab.core.machine.explain.title import change_without_reasons
+from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.machine.queues.troubles import failed_shared_nodes, load_failures
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.control import describe_control
+from hexdag_lab.core.machine.studies.finding import noise_of
+from hexdag_lab.core.machine.studies.idle import why_idle
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.experiment import BASELINE, ControlOutcome
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.run import NodeState, RunStatus
+from hexdag_lab.core.studies.terms import describe_count, parent_of
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.policies.people import deadline_of
+from hexdag_lab.core.votes.policy import Electorate
 
 WORDS = 500  #: characters of the proposer's reason that go along
 MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are told

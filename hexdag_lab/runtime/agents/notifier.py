@@ -17,8 +17,9 @@ from importlib.util import find_spec
 from typing import Any
 from urllib.parse import quote
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.machine.state import RunState
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.machine.state import RunState
+
 from .notices import DECISIONS, Notice, as_message, notices
 
 PACE = 1.0  #: seconds between looks, and before the second try of a notice; twice as many before each further one

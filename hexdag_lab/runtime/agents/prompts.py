@@ -6,16 +6,16 @@ from collections.abc import Collection, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...core.base.wording import listed
-from ...core.dag.changeset import Changeset
-from ...core.studies.node_prompts import sentences_of, with_prompts
-from ...core.studies.prompt_template import MARK, PromptTemplate, flattened, style_of
-from ...model_calls.formats.format import ChatMessage
-from ..artifacts.shipping import Shipping
-from ..publish.call_context import conversation_in, is_private_stage
-from ..publish.cases import Case
-from ..publish.run_view import RunView
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.studies.node_prompts import sentences_of, with_prompts
+from hexdag_lab.core.studies.prompt_template import MARK, PromptTemplate, flattened, style_of
+from hexdag_lab.model_calls.formats.format import ChatMessage
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.publish.call_context import conversation_in, is_private_stage
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.run_view import RunView
 
 SAMPLED_CASES = 12  #: of the bad ones and of the newest, whose requests show which strings are prompts
 

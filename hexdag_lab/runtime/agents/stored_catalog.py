@@ -6,13 +6,13 @@ import asyncio
 import zlib
 from hashlib import sha256
 
-from ...core.base.errors import NotAllowed
-from ...core.dag.catalog import Catalog, Operation
-from ...pickling.encrypted_code import from_blob, without_key
-from ...pickling.ship import unpack
-from ...ports import Store
-from ..journal import store_schema
-from ..journal.hmac_key import HmacKey
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.dag.catalog import Catalog, Operation
+from hexdag_lab.pickling.encrypted_code import from_blob, without_key
+from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
 
 async def load_catalog(store: Store, key: HmacKey) -> Catalog:

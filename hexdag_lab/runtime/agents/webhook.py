@@ -23,7 +23,8 @@ from importlib.util import find_spec
 from math import inf
 from urllib.parse import urlsplit
 
-from ...core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+
 from .notices import Notice
 from .notifier import NotDelivered
 

@@ -11,16 +11,17 @@ import json
 import logging
 from typing import Any
 
-from ...core.base.serial import dumps, loads
-from ...core.machine.effects import Index
-from ...core.machine.events import NodeKept, NodeSucceeded
-from ...core.runs.files import Site
-from ...core.runs.reuse import Found, Made, Recipe
-from ...ports import Store
-from ...worker.files.stamps import Disk, working_directory
-from ..journal import store_schema
-from ..journal.journal import Journal
-from ..journal.run_list import all_deletions
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.machine.effects import Index
+from hexdag_lab.core.machine.events import NodeKept, NodeSucceeded
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.reuse import Found, Made, Recipe
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.journal.run_list import all_deletions
+from hexdag_lab.worker.files.stamps import Disk, working_directory
+
 from .shipping import Shipping
 
 _log = logging.getLogger(__name__)

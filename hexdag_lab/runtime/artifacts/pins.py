@@ -7,16 +7,16 @@ import zlib
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 
-from ...core.base.errors import HexdagError
-from ...core.dag.dag import Dag
-from ...core.machine.state import Version
-from ...core.runs.pinned import pin_name
-from ...core.runs.surroundings import Surroundings
-from ...pickling import module_files
-from ...pickling.ship import modules_in
-from ...ports import Store
-from ..journal import store_schema
-from ..journal.hmac_key import HmacKey
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.state import Version
+from hexdag_lab.core.runs.pinned import pin_name
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.ship import modules_in
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
 Pins = dict[str, Surroundings]
 """By `pin_name`."""

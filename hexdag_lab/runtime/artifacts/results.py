@@ -12,15 +12,16 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ...core.base.errors import NotFinished, Refused
-from ...core.machine.messages import ResultKept
-from ...core.machine.state import RunState
-from ...core.runs.attempt import AttemptId
-from ...core.runs.run import NodeState
-from ...core.runs.value import Kept
-from ...ports import Pool, Writing
-from ...worker.results.preview import awaited_for
-from ..thread import submitted
+from hexdag_lab.core.base.errors import NotFinished, Refused
+from hexdag_lab.core.machine.messages import ResultKept
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import AttemptId
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.ports import Pool, Writing
+from hexdag_lab.runtime.thread import submitted
+from hexdag_lab.worker.results.preview import awaited_for
+
 from .shipping import Shipping
 
 _log = logging.getLogger(__name__)

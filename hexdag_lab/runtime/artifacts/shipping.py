@@ -12,26 +12,26 @@ from hashlib import sha256
 from itertools import chain
 from typing import Any
 
-from ...blobs import FileBlobs
-from ...core.base.errors import HexdagError, NotFinished, Refused, SchemaError, StoreUnavailable, error_with_fix
-from ...core.base.frozen import FrozenDict
-from ...core.base.limits import check_params
-from ...core.dag.changeset import Changeset, Handling, NodeChange
-from ...core.dag.code.signature.params import objects_in
-from ...core.dag.code.source.capture import source_of_node
-from ...core.dag.code.source.definitions import NodeSource
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import renewed, same_node
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec, all_current, current, live_parts
-from ...core.machine.execution.pruning import PRUNED
-from ...core.runs.attempt import Task
-from ...core.runs.value import Kept
-from ...core.studies.node_prompts import strings_in
-from ...core.votes.policies.custom import named, own_parts
-from ...core.votes.policy import Policy
-from ...pickling.encrypted_code import from_blob, to_blob, with_key, without_key
-from ...pickling.ship import (
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, Refused, SchemaError, StoreUnavailable, error_with_fix
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.limits import check_params
+from hexdag_lab.core.dag.changeset import Changeset, Handling, NodeChange
+from hexdag_lab.core.dag.code.signature.params import objects_in
+from hexdag_lab.core.dag.code.source.capture import source_of_node
+from hexdag_lab.core.dag.code.source.definitions import NodeSource
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code_change import renewed, same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
+from hexdag_lab.core.machine.execution.pruning import PRUNED
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.node_prompts import strings_in
+from hexdag_lab.core.votes.policies.custom import named, own_parts
+from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.pickling.encrypted_code import from_blob, to_blob, with_key, without_key
+from hexdag_lab.pickling.ship import (
     Loaded,
     classes_of,
     facts_in,
@@ -44,10 +44,10 @@ from ...pickling.ship import (
     traits_of,
     unpack,
 )
-from ...ports import Blobs
-from ...worker.agent_node import Given
-from ...worker.results import stored
-from ..journal.hmac_key import HmacKey
+from hexdag_lab.ports import Blobs
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.worker.agent_node import Given
+from hexdag_lab.worker.results import stored
 
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
 FUNCTIONS = 2000  #: functions whose stored code is remembered

@@ -17,17 +17,18 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...core.base.errors import StoreUnavailable
-from ...core.base.field_types import checked
-from ...core.machine.case_tests.jobs import proposed_state
-from ...core.machine.state import RunState, Version
-from ...core.runs.attempt import Task
-from ...core.runs.pinned import pin_name, version_key, with_secrets_of
-from ...core.runs.surroundings import RunNotice, Surroundings
-from ...core.studies.terms import parent_of
-from ...ports import Pool, Store, Surrounding
-from ..journal import store_schema
-from ..journal.hmac_key import HmacKey
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.base.field_types import checked
+from hexdag_lab.core.machine.case_tests.jobs import proposed_state
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.pinned import pin_name, version_key, with_secrets_of
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Pool, Store, Surrounding
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+
 from .pins import modules_of, read_pins
 
 

@@ -20,12 +20,13 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from ...core.base.errors import NotAllowed, Refused, SchemaError
-from ...core.machine import messages as ms
-from ...core.machine.proposals.renewal import renewal, with_renewal
-from ...core.machine.proposals.signatures import Signable, claims, expired
-from ...core.machine.state import RunState
-from ...core.votes.signed import LIFETIME, Proof, canonical_text, is_canonical
+from hexdag_lab.core.base.errors import NotAllowed, Refused, SchemaError
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.renewal import renewal, with_renewal
+from hexdag_lab.core.machine.proposals.signatures import Signable, claims, expired
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.signed import LIFETIME, Proof, canonical_text, is_canonical
+
 from .hmac_key import make_secret, secret_of
 
 

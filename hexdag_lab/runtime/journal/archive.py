@@ -14,9 +14,9 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...ports import Row
-from ..stores.common import length_line, unpacked
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.ports import Row
+from hexdag_lab.runtime.stores.common import length_line, unpacked
 
 FORMAT = 1
 _AT_ONCE = 64  #: rows that are compressed in one call

@@ -16,37 +16,38 @@ from dataclasses import replace
 from math import isclose
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, SchemaError
-from ...core.base.serial import loads
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.text import verdict_line
-from ...core.evidence.verdict_rule import verdict_of
-from ...core.machine import events as ev
-from ...core.machine import messages as ms
-from ...core.machine.budget.budget_requests import ASKER
-from ...core.machine.evolve import evolve
-from ...core.machine.explain.diffs import proposal_diff
-from ...core.machine.explain.title import title_of
-from ...core.machine.proposals.apply_proposal import deciders
-from ...core.machine.proposals.renewal import is_copy
-from ...core.machine.proposals.signatures import Signable, refused
-from ...core.machine.state import RunState
-from ...core.machine.studies.ending import finding_for
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.experiments import barred, closed
-from ...core.machine.studies.fits import first_fits, fits_of
-from ...core.machine.studies.opening import extended_terms, opened, openings
-from ...core.machine.studies.requests import requests_of_people, room_to_answer
-from ...core.machine.studies.scope import overstep
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.studies.terms import RevisionRequest, StudyExtension, is_study, parent_of
-from ...core.votes.agent import Seat
-from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
-from ...core.votes.policies.custom import own_parts
-from ...core.votes.policies.people import deadline_of
-from ...core.votes.policy import Verdict
-from ...core.votes.signed import Proof, is_canonical, whole
-from ...ports import Blobs, Row, Store
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.text import verdict_line
+from hexdag_lab.core.evidence.verdict_rule import verdict_of
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.budget_requests import ASKER
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.explain.diffs import proposal_diff
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.proposals.apply_proposal import deciders
+from hexdag_lab.core.machine.proposals.renewal import is_copy
+from hexdag_lab.core.machine.proposals.signatures import Signable, refused
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.ending import finding_for
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.experiments import barred, closed
+from hexdag_lab.core.machine.studies.fits import first_fits, fits_of
+from hexdag_lab.core.machine.studies.opening import extended_terms, opened, openings
+from hexdag_lab.core.machine.studies.requests import requests_of_people, room_to_answer
+from hexdag_lab.core.machine.studies.scope import overstep
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, is_study, parent_of
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
+from hexdag_lab.core.votes.policies.custom import own_parts
+from hexdag_lab.core.votes.policies.people import deadline_of
+from hexdag_lab.core.votes.policy import Verdict
+from hexdag_lab.core.votes.signed import Proof, is_canonical, whole
+from hexdag_lab.ports import Blobs, Row, Store
+
 from . import hash_chain
 from .agent_keys import good
 from .hash_chain import Link

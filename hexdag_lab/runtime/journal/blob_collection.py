@@ -20,10 +20,11 @@ from contextlib import suppress
 from math import inf
 from typing import NamedTuple
 
-from ...blobs import FileBlobs
-from ...core.base.errors import StoreUnavailable
-from ...core.replica.packing import unpack
-from ...ports import Blobs, ListedBlob, ListedBlobs, Store
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.replica.packing import unpack
+from hexdag_lab.ports import Blobs, ListedBlob, ListedBlobs, Store
+
 from . import store_schema
 from .file_journal import read_index
 from .journal import Journal, drafts_of, rows_of, values_of

@@ -13,10 +13,11 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.machine.state import RunState
-from ...ports import Blobs, CommitRefused, Row, Store
-from ..thread import return_free_memory
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.ports import Blobs, CommitRefused, Row, Store
+from hexdag_lab.runtime.thread import return_free_memory
+
 from . import hash_chain, snapshots, store_schema
 from .archive import Archive, Saved, Segment, packed_segment
 from .hmac_key import HmacKey

@@ -14,9 +14,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import IO, NamedTuple, cast
 
-from ...core.machine import events as ev
-from ...core.machine.events import AnyEvent
-from ...core.machine.steps.replies import ROUTINE
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.steps.replies import ROUTINE
 
 RECENT = 2048  #: events that always stay in memory
 PAGE = 256  #: events that are moved together

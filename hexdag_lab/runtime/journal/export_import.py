@@ -21,12 +21,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, SchemaError, StoreUnavailable
-from ...core.base.limits import MOST_BLOB, MOST_JOURNALS
-from ...core.machine.state import RunState
-from ...core.studies.terms import MARK, is_study, parent_of
-from ...ports import Blobs, CommitRefused, Row, Store
-from ..stores.common import packed, unpacked
+from hexdag_lab.core.base.errors import Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.limits import MOST_BLOB, MOST_JOURNALS
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.terms import MARK, is_study, parent_of
+from hexdag_lab.ports import Blobs, CommitRefused, Row, Store
+from hexdag_lab.runtime.stores.common import packed, unpacked
+
 from . import missing_blobs, store_schema
 from .blob_collection import names_in_journal
 from .journal import Journal, folded

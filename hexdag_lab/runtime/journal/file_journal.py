@@ -13,8 +13,9 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...ports import CommitRefused, Row, Store
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.ports import CommitRefused, Row, Store
+
 from . import hash_chain, store_schema
 from .hash_chain import Link
 from .hmac_key import HmacKey

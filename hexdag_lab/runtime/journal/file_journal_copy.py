@@ -9,12 +9,13 @@ from contextlib import suppress
 from itertools import accumulate
 from pathlib import Path
 
-from ...core.base.errors import Refused, SchemaError, StoreUnavailable
-from ...core.base.serial import loads
-from ...core.evidence.file_history import HistoryEvent, blobs_of
-from ...core.votes.signed import Proof
-from ...ports import Blobs, CommitRefused, Row, Store
-from ..stores.common import packed, unpacked
+from hexdag_lab.core.base.errors import Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.evidence.file_history import HistoryEvent, blobs_of
+from hexdag_lab.core.votes.signed import Proof
+from hexdag_lab.ports import Blobs, CommitRefused, Row, Store
+from hexdag_lab.runtime.stores.common import packed, unpacked
+
 from . import hash_chain, store_schema
 from .audit import AuditFinding, AuditReport
 from .export_import import Moved, batches, checked_parts, put_blobs, reading, write_package

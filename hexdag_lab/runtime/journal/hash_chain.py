@@ -15,10 +15,11 @@ import logging
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ...core.base.canon import digest
-from ...core.base.errors import SchemaError
-from ...core.votes.signed import Claims, Proof, canonical_text
-from ...ports import Store
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.votes.signed import Claims, Proof, canonical_text
+from hexdag_lab.ports import Store
+
 from . import store_schema
 from .agent_keys import good, sign
 from .hmac_key import HmacKey

@@ -16,9 +16,9 @@ from pathlib import Path
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from ...core.base.encoding import text_of
-from ...core.base.errors import NotAllowed, SchemaError
-from ...core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.base.encoding import text_of
+from hexdag_lab.core.base.errors import NotAllowed, SchemaError
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
 
 NONCE_BYTES = 12
 

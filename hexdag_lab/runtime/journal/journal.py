@@ -13,16 +13,17 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mappin
 from contextlib import aclosing
 from typing import Any, NamedTuple, overload
 
-from ...core.base.errors import ErrorParts, SchemaError, StoreUnavailable
-from ...core.base.serial import loads
-from ...core.machine.events import AnyEvent
-from ...core.machine.evolve import evolve
-from ...core.machine.explain.dry_runs import inputs_digest
-from ...core.machine.explain.stage_progress import case_counts
-from ...core.machine.state import RunState
-from ...core.runs.run import SETTLED
-from ...ports import BatchStore, Blobs, Row, Store, Value
-from ..thread import submitted
+from hexdag_lab.core.base.errors import ErrorParts, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.explain.dry_runs import inputs_digest
+from hexdag_lab.core.machine.explain.stage_progress import case_counts
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.ports import BatchStore, Blobs, Row, Store, Value
+from hexdag_lab.runtime.thread import submitted
+
 from . import snapshots, store_schema
 from .archive import Archive, Saved, Segment, unpacked_segment
 from .event_pages import PAGE, EventPages

@@ -13,12 +13,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...core.base.codec import decode
-from ...core.base.errors import SchemaError, StoreUnavailable
-from ...core.base.serial import loads
-from ...core.base.wording import first_few
-from ...core.machine.events import EvaluationsDropped, ResultsPruned
-from ...ports import Blobs, Row
+from hexdag_lab.core.base.codec import decode
+from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.machine.events import EvaluationsDropped, ResultsPruned
+from hexdag_lab.ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
 SHOWN = 5  #: blobs that a message names

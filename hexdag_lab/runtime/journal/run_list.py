@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, SchemaError
-from ...core.studies.terms import parent_of
-from ...ports import Row, Store
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Row, Store
+
 from . import store_schema
 from .journal import rows_of
 

@@ -15,12 +15,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ... import core
-from ...core.base.errors import SchemaError
-from ...core.dag.code.source.definitions import NodeSource
-from ...core.dag.formats.spec_data import spec_from_data, spec_to_data
-from ...core.dag.node import NodeSpec
-from ...core.machine.state import RunState
+from hexdag_lab import core
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.source.definitions import NodeSource
+from hexdag_lab.core.dag.formats.spec_data import spec_from_data, spec_to_data
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState
 
 
 class _SnapshotPickler(pickle.Pickler):

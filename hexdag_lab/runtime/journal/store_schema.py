@@ -7,11 +7,12 @@ import re
 import secrets
 from typing import Any, NamedTuple, cast
 
-from ...core.base.codec import record
-from ...core.base.errors import REFUSALS, NotAllowed, Refused, SchemaError
-from ...core.base.serial import dumps, loads
-from ...core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Message, Propose
-from ...ports import SHARED
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import REFUSALS, NotAllowed, Refused, SchemaError
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Message, Propose
+from hexdag_lab.ports import SHARED
+
 from .hmac_key import HmacKey
 
 ID_BYTES = 12  #: length of a command's id

@@ -15,18 +15,19 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from ...core.base.errors import Refused, SchemaError
-from ...core.base.field_types import checked
-from ...core.machine import messages as ms
-from ...core.machine.proposals.signatures import Signable
-from ...core.machine.state import RunState
-from ...core.proposals.steer import Move
-from ...core.runs.model_calls import CallReport
-from ...core.runs.steps import StepEnd
-from ...worker.context import CodeBlob
-from ...worker.failures import with_sources
-from ..artifacts.shipping import Shipping
-from ..journal.agent_keys import Keys, admitted
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.field_types import checked
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.signatures import Signable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.steer import Move
+from hexdag_lab.core.runs.model_calls import CallReport
+from hexdag_lab.core.runs.steps import StepEnd
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal.agent_keys import Keys, admitted
+from hexdag_lab.worker.context import CodeBlob
+from hexdag_lab.worker.failures import with_sources
+
 from .inbox import Item
 
 LATEST = 1e11  #: unix seconds. The time of a run never goes back, and it must stay a valid date

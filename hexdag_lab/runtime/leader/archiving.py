@@ -13,13 +13,13 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.machine.messages import ArchiveCases
-from ...core.machine.queues.archive import PageEntry, gather_case, page_entry, settled_cases
-from ...core.machine.queues.table import queue_of
-from ...core.machine.state import RunState
-from ...ports import Blobs
-from ...worker.results import stored, values
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.messages import ArchiveCases
+from hexdag_lab.core.machine.queues.archive import PageEntry, gather_case, page_entry, settled_cases
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.ports import Blobs
+from hexdag_lab.worker.results import stored, values
 
 KEEP = 100  #: ended cases that stay whole, because people mostly look at the newest ones
 PAGE = 100  #: cases

@@ -9,22 +9,23 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.base.serial import dumps
-from ...core.machine import effects as ef
-from ...core.machine import events as ev
-from ...core.machine.decide import apply
-from ...core.machine.events import AnyEvent
-from ...core.machine.messages import Message
-from ...core.machine.proposals.outcomes import lessons
-from ...core.machine.state import RunState
-from ...core.machine.step import Sign, unsigned
-from ...core.votes.credit import ToolCredit
-from ...worker.failures import message_of
-from ..artifacts import cache
-from ..journal import hash_chain, store_schema
-from ..journal.hmac_key import HmacKey
-from ..journal.journal import summary
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.decide import apply
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.messages import Message
+from hexdag_lab.core.machine.proposals.outcomes import lessons
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Sign, unsigned
+from hexdag_lab.core.votes.credit import ToolCredit
+from hexdag_lab.runtime.artifacts import cache
+from hexdag_lab.runtime.journal import hash_chain, store_schema
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.runtime.journal.journal import summary
+from hexdag_lab.worker.failures import message_of
+
 from .inbox import Item
 
 #: after these events, the outcomes of a run are saved, because the next run starts with them

@@ -12,21 +12,21 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.base.wording import shortened
-from ...core.machine import messages as ms
-from ...core.machine.queues.table import queue_of
-from ...core.machine.state import RunState
-from ...core.runs.model_calls import CallReport, CallSettings, Grants
-from ...core.runs.ratings import POSTPONED, UNTESTED, CaseCheck, CheckColumn, CheckFunction
-from ...core.runs.value import Kept
-from ...worker.queues.finished import FinishedCase
-from ...worker.queues.grading import MAX_REASON, GradingContext, run_test
-from ...worker.reporter.attempt_calls import LabLink
-from ...worker.steps.waiting import wait_in_place
-from ..artifacts.shipping import Shipping
-from ..publish.past_cases import whole_case
-from ..thread import on_thread
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants
+from hexdag_lab.core.runs.ratings import POSTPONED, UNTESTED, CaseCheck, CheckColumn, CheckFunction
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.publish.past_cases import whole_case
+from hexdag_lab.runtime.thread import on_thread
+from hexdag_lab.worker.queues.finished import FinishedCase
+from hexdag_lab.worker.queues.grading import MAX_REASON, GradingContext, run_test
+from hexdag_lab.worker.reporter.attempt_calls import LabLink
+from hexdag_lab.worker.steps.waiting import wait_in_place
 
 POLL_INTERVAL = 0.1  #: seconds
 MAX_BATCH, BATCH_SECONDS = 100, 1.0  #: of the results in one event

@@ -18,15 +18,16 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import aclosing
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused
-from ...core.dag.code.packages import not_installed
-from ...core.machine import messages as ms
-from ...ports import NOT_CONFINING, ComparingVersions, Confining, Pool, Row, Searching, Store
-from ...worker.sandbox.confine import obstacle
-from ..artifacts.results import Results
-from ..artifacts.shipping import Shipping
-from ..journal import store_schema
-from ..journal.journal import values_of
+from hexdag_lab.core.base.errors import HexdagError, Refused
+from hexdag_lab.core.dag.code.packages import not_installed
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.ports import NOT_CONFINING, ComparingVersions, Confining, Pool, Row, Searching, Store
+from hexdag_lab.runtime.artifacts.results import Results
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import values_of
+from hexdag_lab.worker.sandbox.confine import obstacle
+
 from .inbox import Item
 
 AGAIN = 1.0  #: seconds until an inbox that could not be read is tried again

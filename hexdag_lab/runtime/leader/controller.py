@@ -15,34 +15,35 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError, error_with_fix
-from ...core.machine import effects as ef
-from ...core.machine import messages as ms
-from ...core.machine.explain.dry_runs import repeat_notices
-from ...core.machine.model_calls.new_samples import sample_notices
-from ...core.machine.state import RunState
-from ...core.runs.files import Site
-from ...core.runs.region import Region
-from ...core.runs.surroundings import RunNotice
-from ...core.runs.value import Kept
-from ...core.runs.worker import Worker
-from ...ports import Pool, Regional, Store, StoreFull, writes_results
-from ...worker.context import Note, Notes
-from ...worker.failures import substitute
-from ..agents.agent_runner import AgentRunner, Door, Functions
-from ..agents.stored_catalog import load_catalog
-from ..artifacts.cache import Cache
-from ..artifacts.results import Results, Tell, previews_made
-from ..artifacts.shipping import Shipping
-from ..artifacts.stored_surroundings import RunSurroundings
-from ..journal import store_schema
-from ..journal.agent_keys import Keys
-from ..journal.compaction import Compaction, keep_compact
-from ..journal.journal import Journal
-from ..publish.feed import Feed
-from ..publish.node_output import keep_logs
-from ..publish.run_view import RunView
-from ..thread import cancelled, started, submitted
+from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError, error_with_fix
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
+from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.region import Region
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.ports import Pool, Regional, Store, StoreFull, writes_results
+from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Door, Functions
+from hexdag_lab.runtime.agents.stored_catalog import load_catalog
+from hexdag_lab.runtime.artifacts.cache import Cache
+from hexdag_lab.runtime.artifacts.results import Results, Tell, previews_made
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.artifacts.stored_surroundings import RunSurroundings
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.agent_keys import Keys
+from hexdag_lab.runtime.journal.compaction import Compaction, keep_compact
+from hexdag_lab.runtime.journal.journal import Journal
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.node_output import keep_logs
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.thread import cancelled, started, submitted
+from hexdag_lab.worker.context import Note, Notes
+from hexdag_lab.worker.failures import substitute
+
 from .admission import ProposedCode, admit
 from .archiving import keep_archived
 from .batch import Batch

@@ -15,24 +15,25 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.machine import effects as ef
-from ...core.machine import messages as ms
-from ...core.machine.events import AnyEvent, NodeKept
-from ...core.machine.state import RunState
-from ...core.runs.attempt import Task
-from ...core.runs.cases import CaseLeases, CaseRecord
-from ...core.runs.files import Site
-from ...core.runs.model_calls import Grants
-from ...core.runs.run import NodeRecord, NodeState
-from ...core.runs.steps import StepGrant
-from ...ports import ListedBlobs, Pool
-from ...worker.failures import failure_of
-from ..agents.agent_runner import AgentRunner
-from ..artifacts.cache import Cache
-from ..artifacts.shipping import Shipping
-from ..artifacts.stored_surroundings import RunSurroundings
-from ..thread import cancelled
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.events import AnyEvent, NodeKept
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.model_calls import Grants
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.steps import StepGrant
+from hexdag_lab.ports import ListedBlobs, Pool
+from hexdag_lab.runtime.agents.agent_runner import AgentRunner
+from hexdag_lab.runtime.artifacts.cache import Cache
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.artifacts.stored_surroundings import RunSurroundings
+from hexdag_lab.runtime.thread import cancelled
+from hexdag_lab.worker.failures import failure_of
+
 from .recordings import with_recordings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process

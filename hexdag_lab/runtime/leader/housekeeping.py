@@ -11,20 +11,21 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from ...core.base.errors import Refused
-from ...core.machine import messages as ms
-from ...core.machine.execution.pruning import may_drop
-from ...core.machine.state import RunState
-from ...core.runs.run import RESTING
-from ...core.studies.terms import parent_of
-from ...ports import Store
-from ..artifacts.shipping import Shipping
-from ..journal import store_schema
-from ..journal.blob_collection import release, time_of
-from ..journal.hash_chain import continued, last_link
-from ..journal.journal import Damaged, Journal, rows_of, values_of
-from ..journal.missing_blobs import values_in
-from ..journal.run_list import Deletion, deletions, listed_runs, no_such_run
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.pruning import may_drop
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import RESTING
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.blob_collection import release, time_of
+from hexdag_lab.runtime.journal.hash_chain import continued, last_link
+from hexdag_lab.runtime.journal.journal import Damaged, Journal, rows_of, values_of
+from hexdag_lab.runtime.journal.missing_blobs import values_in
+from hexdag_lab.runtime.journal.run_list import Deletion, deletions, listed_runs, no_such_run
+
 from .batch import Batch
 from .commands import KEYS
 from .inbox import Item

@@ -11,13 +11,13 @@ from contextlib import suppress
 from math import inf
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused
-from ...core.machine import messages as ms
-from ...core.machine.messages import Message
-from ...core.machine.state import RunState
-from ...worker.context import Note, Notes
-from ..journal.store_schema import LeaderRequest
-from ..thread import set_within
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.messages import Message
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.journal.store_schema import LeaderRequest
+from hexdag_lab.runtime.thread import set_within
+from hexdag_lab.worker.context import Note, Notes
 
 
 class Item(NamedTuple):

@@ -18,12 +18,12 @@ from dataclasses import replace
 from math import inf
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, LabInUse, StoreUnavailable, error_with_fix
-from ...core.base.serial import dumps, loads
-from ...core.runs.worker import Worker
-from ...ports import CommitRefused, Lease, Store, StoreAway, log_level_of
-from ..journal import store_schema
-from ..thread import cancelled
+from hexdag_lab.core.base.errors import HexdagError, LabInUse, StoreUnavailable, error_with_fix
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.ports import CommitRefused, Lease, Store, StoreAway, log_level_of
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.thread import cancelled
 
 LEASE_SECONDS = 15.0  #: while a lab is led in a notebook, which may be busy
 SERVICE_SECONDS = 5.0  #: in a process that does nothing else

@@ -11,23 +11,24 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused, SchemaError
-from ...core.machine import messages as ms
-from ...core.machine.messages import Message
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import extensions_of, opened
-from ...core.machine.studies.requests import proposals_of
-from ...core.runs.run import RESTING
-from ...core.studies.terms import parent_of
-from ...ports import Store, StoreAway
-from ..agents.agent_runner import AgentRunner
-from ..artifacts.shipping import Shipping
-from ..journal import store_schema
-from ..journal.hash_chain import Link, continued, last_link
-from ..journal.journal import Damaged, Journal, Past
-from ..journal.run_list import check_not_being_deleted
-from ..publish.feed import Feed
-from ..publish.node_output import Log, kept_log
+from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.messages import Message
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import extensions_of, opened
+from hexdag_lab.core.machine.studies.requests import proposals_of
+from hexdag_lab.core.runs.run import RESTING
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Store, StoreAway
+from hexdag_lab.runtime.agents.agent_runner import AgentRunner
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.hash_chain import Link, continued, last_link
+from hexdag_lab.runtime.journal.journal import Damaged, Journal, Past
+from hexdag_lab.runtime.journal.run_list import check_not_being_deleted
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.node_output import Log, kept_log
+
 from .commands import AGAIN, Consumer
 from .inbox import Inbox, Item
 

@@ -14,14 +14,15 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
-from ...core.base.errors import StoreUnavailable
-from ...core.machine import messages as ms
-from ...core.machine.events import AnyEvent, NodeSucceeded
-from ...core.machine.state import RunState
-from ...core.runs.run import Claim
-from ...ports import CommitRefused, Lease, Store
-from ..journal import store_schema
-from ..thread import cancelled, set_within, started
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.events import AnyEvent, NodeSucceeded
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import Claim
+from hexdag_lab.ports import CommitRefused, Lease, Store
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.thread import cancelled, set_within, started
+
 from .leader_lease import GuardFailed
 
 TTL = 15.0  #: seconds that a dead holder keeps others out

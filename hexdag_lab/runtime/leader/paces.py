@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
-from ...core.machine.messages import CallsReported
-from ...core.runs.pacing import PaceReply, PaceTarget, SendSlots, SlotRequest
-from ...model_calls.pacing.rule import ModelPace
+from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.runs.pacing import PaceReply, PaceTarget, SendSlots, SlotRequest
+from hexdag_lab.model_calls.pacing.rule import ModelPace
 
 
 class LabPaces:

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.base.frozen import FrozenDict
-from ...core.dag.dag import Dag
-from ...core.machine.case_tests.jobs import proposed_state
-from ...core.machine.case_tests.playback import UNREADABLE
-from ...core.machine.case_tests.state import PastCase
-from ...core.machine.queues.archive import WholeCase
-from ...core.machine.queues.table import queue_of
-from ...core.machine.state import RunState
-from ...core.runs.attempt import Task
-from ...worker.queues.dry_case import CaseRecording
-from ...worker.queues.finished import tools_in
-from ..artifacts.pins import blobs_of, codes_of
-from ..artifacts.shipping import Shipping
-from ..publish.past_cases import whole_case
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.case_tests.jobs import proposed_state
+from hexdag_lab.core.machine.case_tests.playback import UNREADABLE
+from hexdag_lab.core.machine.case_tests.state import PastCase
+from hexdag_lab.core.machine.queues.archive import WholeCase
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.runtime.artifacts.pins import blobs_of, codes_of
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.publish.past_cases import whole_case
+from hexdag_lab.worker.queues.dry_case import CaseRecording
+from hexdag_lab.worker.queues.finished import tools_in
 
 
 def with_recordings(task: Task, state: RunState, shipping: Shipping) -> Task:

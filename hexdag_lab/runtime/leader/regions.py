@@ -14,13 +14,14 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
-from ...core.base.codec import record
-from ...core.base.errors import HexdagError, SchemaError, StoreUnavailable
-from ...core.base.frozen import FrozenDict
-from ...core.base.serial import dumps, loads
-from ...core.runs.region import Region, clock
-from ...ports import Lease, Store, StoreAway
-from ..journal import store_schema
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import HexdagError, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.runs.region import Region, clock
+from hexdag_lab.ports import Lease, Store, StoreAway
+from hexdag_lab.runtime.journal import store_schema
+
 from .leader_lease import Repetition, say_as_leader
 from .store_retry import LOOK_AGAIN, POLL_INTERVAL, StoreRetry, answered
 

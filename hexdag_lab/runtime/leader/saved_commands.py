@@ -13,15 +13,16 @@ from collections.abc import Sequence
 from concurrent.futures import Future
 from typing import Any
 
-from ...core.base.errors import Refused
-from ...core.machine import messages as ms
-from ...core.machine.state import RunState
-from ...ports import Store
-from ..artifacts.shipping import Shipping
-from ..journal import store_schema
-from ..journal.agent_keys import Keys
-from ..journal.hash_chain import Link, begin, continued, last_link
-from ..journal.journal import Journal
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.agent_keys import Keys
+from hexdag_lab.runtime.journal.hash_chain import Link, begin, continued, last_link
+from hexdag_lab.runtime.journal.journal import Journal
+
 from .admission import admit
 from .batch import Batch
 from .commands import Consumer

@@ -9,8 +9,9 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ...core.machine import messages as ms
-from ...core.machine.state import RunState
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+
 from .inbox import Item
 
 HEARTBEAT = 1.0  #: seconds

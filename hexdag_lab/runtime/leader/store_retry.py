@@ -10,10 +10,10 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from ...core.base.errors import StoreUnavailable
-from ...ports import Store, StoreAway
-from ..journal import store_schema
-from ..thread import cancelled
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.ports import Store, StoreAway
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.thread import cancelled
 
 POLL_INTERVAL = 0.5  #: seconds between two checks of the store
 LOOK_AGAIN = 1.0  #: seconds to wait for an answer in such a check

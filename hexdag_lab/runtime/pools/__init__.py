@@ -10,10 +10,10 @@ from numbers import Real
 from os import PathLike
 from typing import TYPE_CHECKING, Any
 
-from ...core.base.urls import has_password, without_password
+from hexdag_lab.core.base.urls import has_password, without_password
 
 if TYPE_CHECKING:  # slow to import, and `local.head_start` must not wait for it
-    from ...ports import Pool
+    from hexdag_lab.ports import Pool
 
 _REGION = re.compile(r"[\w.-]+")
 

@@ -22,29 +22,39 @@ from typing import Any
 
 import psutil
 
-from ...blobs import WriteGate
-from ...core.base.errors import NotFinished, Refused, StoreUnavailable
-from ...core.dag.changeset import Changeset
-from ...core.dag.dag import Dag
-from ...core.machine.effects import Answer
-from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, SlotKept, Succeeded, Suspended, Unbegun
-from ...core.runs.attempt import AttemptId, Task
-from ...core.runs.pinned import is_version_key, key_for
-from ...core.runs.surroundings import Surroundings
-from ...core.runs.worker import Worker, WorkerState
-from ...pickling.ship import is_async_code
-from ...ports import Blobs, Put, ReadCode
-from ...worker.context import Say
-from ...worker.dask.resources import UNLIMITED, offered
-from ...worker.execute import NOTHING, AttemptOutcome, Services
-from ...worker.process.slots import SlotClaim, Slots, function_of
-from ...worker.process.withdrawal import Withdrawal
-from ...worker.safepoint import Answers
-from ...worker.sandbox.confine import obstacle
-from ...worker.surroundings.attempt import execute_watched
-from ...worker.surroundings.in_process import execute_pinned
-from ...worker.surroundings.process import here
-from ...worker.versions import Versions
+from hexdag_lab.blobs import WriteGate
+from hexdag_lab.core.base.errors import NotFinished, Refused, StoreUnavailable
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.effects import Answer
+from hexdag_lab.core.machine.messages import (
+    Failed,
+    Lost,
+    PoolChanged,
+    PreviewMade,
+    SlotKept,
+    Succeeded,
+    Suspended,
+    Unbegun,
+)
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.pinned import is_version_key, key_for
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.core.runs.worker import Worker, WorkerState
+from hexdag_lab.pickling.ship import is_async_code
+from hexdag_lab.ports import Blobs, Put, ReadCode
+from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.dask.resources import UNLIMITED, offered
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.process.slots import SlotClaim, Slots, function_of
+from hexdag_lab.worker.process.withdrawal import Withdrawal
+from hexdag_lab.worker.safepoint import Answers
+from hexdag_lab.worker.sandbox.confine import obstacle
+from hexdag_lab.worker.surroundings.attempt import execute_watched
+from hexdag_lab.worker.surroundings.in_process import execute_pinned
+from hexdag_lab.worker.surroundings.process import here
+from hexdag_lab.worker.versions import Versions
+
 from .priority import FIRST, Priorities, Priority
 
 LOOKAHEAD = 128  #: attempts per slot that are submitted before they can start
@@ -297,7 +307,7 @@ class InlinePool:
         if task.confined is None:
             # Runs share their globals here: programs for the inline pool count calls in them.
             return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)
-        from ...worker.sandbox.attempt import execute_confined  # most labs never need it
+        from hexdag_lab.worker.sandbox.attempt import execute_confined  # most labs never need it
 
         def wanted() -> bool:
             return self._held.get(task.id) is held

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...core.runs.attempt import Task
+from hexdag_lab.core.runs.attempt import Task
 
 LATEST = 60.0  #: seconds; an attempt that has waited this long starts before all newer ones
 

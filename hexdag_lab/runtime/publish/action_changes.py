@@ -8,13 +8,14 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, dots_more, first_few, shortened
-from ...core.machine.state import RunState
-from ...core.runs.action_diff import ActionChange, diff_actions
-from ...core.runs.run import SETTLED, NodeRecord, NodeState
-from ...worker.maps.outcomes import key_text
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortened
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.action_diff import ActionChange, diff_actions
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.worker.maps.outcomes import key_text
+
 from .item_changes import MAX_LISTED, difference_text
 from .item_frames import frame_of
 from .run_view import RunView

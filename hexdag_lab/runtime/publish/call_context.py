@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...model_calls.formats.format import ChatMessage
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.model_calls.formats.format import ChatMessage
+
 from .case_passes import was_stage
 from .cases import Case
 from .run_view import RunView, calls_for_reader, case_reader, case_view, why_node_is_private

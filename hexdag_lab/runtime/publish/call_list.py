@@ -8,12 +8,12 @@ from functools import cached_property
 from importlib import import_module
 from typing import Any, NamedTuple, overload
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.base.screens import bundle
-from ...core.base.wording import dots_more, shortened
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import (
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.base.wording import dots_more, shortened
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.runs.model_calls import (
     NO_CALLS,
     CallSource,
     CallText,
@@ -22,8 +22,9 @@ from ...core.runs.model_calls import (
     dollars,
     explain_uncounted,
 )
-from ...model_calls.formats.format import ChatMessage, ModelAnswer
-from ...model_calls.texts import CallTexts, TextReader
+from hexdag_lab.model_calls.formats.format import ChatMessage, ModelAnswer
+from hexdag_lab.model_calls.texts import CallTexts, TextReader
+
 from .item_list import ReadBatch
 
 MAX_PRINTED = 10  #: calls in a repr

@@ -5,11 +5,12 @@ from __future__ import annotations
 from itertools import chain
 from typing import Any
 
-from ...core.machine.queues.table import graph_of, queue_of
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import NEW_SCOPE, ScopeRecord
-from ...worker.cases.keys import case_key
-from ...worker.maps.identity import ContentIds
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import NEW_SCOPE, ScopeRecord
+from hexdag_lab.worker.cases.keys import case_key
+from hexdag_lab.worker.maps.identity import ContentIds
+
 from .latest_passes import LatestPasses, PassEntry, entries_in
 
 

@@ -8,20 +8,21 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Any, NamedTuple, get_args
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.field_types import brief
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, size
-from ...core.dag.node import NodeSpec
-from ...core.machine.explain.stage_progress import case_counts, describe_counts
-from ...core.machine.queues.archive import with_only
-from ...core.machine.queues.table import graph_of, queue_of
-from ...core.machine.state import RunState
-from ...core.runs.cases import CaseRecord as CaseRow
-from ...core.runs.cases import CaseState
-from ...core.runs.ratings import FAILED, CaseCheck, Rating
-from ...core.runs.value import DATA_CODECS, Kept
-from ...worker.cases.keys import case_key
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, size
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts
+from hexdag_lab.core.machine.queues.archive import with_only
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
+from hexdag_lab.core.runs.cases import CaseState
+from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.worker.cases.keys import case_key
+
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of
 from .offered_rating import offer_rating

@@ -16,14 +16,15 @@ from dataclasses import replace
 from typing import Any
 from weakref import ref
 
-from ...core.base.errors import Refused
-from ...core.machine.events import AnyEvent
-from ...core.machine.queues.table import is_stage
-from ...core.machine.state import RunState
-from ...core.machine.studies.state import StudyState
-from ...worker.context import Note, Notes
-from ...worker.metrics import Metrics
-from ..journal.journal import Past
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.worker.context import Note, Notes
+from hexdag_lab.worker.metrics import Metrics
+
 from .node_output import Line, Log
 
 Waiting = tuple[Callable[[RunState], bool], Future[RunState]]

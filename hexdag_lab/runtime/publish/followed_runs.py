@@ -16,15 +16,16 @@ from concurrent.futures import Future
 from contextlib import aclosing, contextmanager, suppress
 from typing import Any
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.machine.state import RunState
-from ...core.studies.terms import parent_of
-from ...ports import Store
-from ..artifacts.shipping import Shipping
-from ..journal import store_schema
-from ..journal.journal import Damaged, Journal, Past, folded
-from ..journal.run_list import Deletion
-from ..thread import return_free_memory, submitted
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.runtime.journal.journal import Damaged, Journal, Past, folded
+from hexdag_lab.runtime.journal.run_list import Deletion
+from hexdag_lab.runtime.thread import return_free_memory, submitted
+
 from .feed import Feed
 from .node_output import kept_log
 

@@ -8,9 +8,10 @@ from decimal import Decimal
 from numbers import Real
 from typing import Any
 
-from ...core.base.data_secrets import masked_data
-from ...core.base.field_types import brief
-from ...worker.results.masks import environment_secrets
+from hexdag_lab.core.base.data_secrets import masked_data
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.worker.results.masks import environment_secrets
+
 from .item_frames import MAX_DEPTH, fields_of
 
 ABSENT: Any = object()  #: stands for a field that a value lacks, and for a value that is not there

@@ -7,7 +7,7 @@ from dataclasses import fields, is_dataclass
 from importlib import import_module
 from typing import Any
 
-from ...core.base.errors import HexdagError
+from hexdag_lab.core.base.errors import HexdagError
 
 MAX_DEPTH = 4  #: of nested fields that get their own columns; a value may contain itself
 

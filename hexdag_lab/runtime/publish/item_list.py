@@ -11,15 +11,16 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any, Protocol, get_args, overload
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import dots_more, shortened
-from ...core.runs.items import ItemIds, ItemRow, ItemState
-from ...core.runs.run import NodeRecord, NodeState
-from ...core.runs.steps import StepPlace
-from ...core.runs.value import Kept
-from ...worker.maps.outcomes import MAX_LABEL, MAX_TEXT
-from ...worker.results.value_text import is_cut
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dots_more, shortened
+from hexdag_lab.core.runs.items import ItemIds, ItemRow, ItemState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.steps import StepPlace
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.maps.outcomes import MAX_LABEL, MAX_TEXT
+from hexdag_lab.worker.results.value_text import is_cut
+
 from .item_frames import import_pandas
 
 FIRST = ("failed", "rescued", "asking", "running")  #: items in these states lead the list, in this order

@@ -8,15 +8,16 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
 
-from ...core.base.errors import HexdagError, NotFinished
-from ...core.base.safe_text import safe
-from ...core.machine.state import RunState
-from ...core.runs.items import ItemChoice, ItemIds, ItemRow
-from ...core.runs.run import NodeRecord, NodeState
-from ...core.runs.value import Kept
-from ...worker.maps.identity import UNSTABLE, ContentIds
-from ...worker.maps.outcomes import ItemOutcome, decode_batch
-from ...worker.maps.source import ItemSource, source_of
+from hexdag_lab.core.base.errors import HexdagError, NotFinished
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.items import ItemChoice, ItemIds, ItemRow
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.maps.identity import UNSTABLE, ContentIds
+from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch
+from hexdag_lab.worker.maps.source import ItemSource, source_of
+
 from .item_frames import field_columns, frame_of
 from .item_list import ItemList, ItemReader
 from .step_list import RecordedStep

@@ -10,16 +10,17 @@ from collections.abc import Iterable
 from functools import cached_property
 from typing import Any
 
-from ...core.base.errors import Refused, SchemaError
-from ...core.base.field_types import brief
-from ...core.base.wording import counted, first_few
-from ...core.dag.changeset import RerunItem
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import NEW_SCOPE, ScopeRecord, StepEntry
-from ...core.runs.question import Question
-from ...core.runs.run import SETTLED, NodeRecord
-from ...worker.maps.outcomes import key_text
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.dag.changeset import RerunItem
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import NEW_SCOPE, ScopeRecord, StepEntry
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord
+from hexdag_lab.worker.maps.outcomes import key_text
+
 from .item_list import ItemReader, ReadBatch
 
 MAX_NAMED = 3  #: keys in an error

@@ -17,11 +17,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe
-from ...core.base.wording import shortened
-from ...ports import CommitRefused, Lease, Store, log_level_of
-from ..journal import store_schema
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.ports import CommitRefused, Lease, Store, log_level_of
+from hexdag_lab.runtime.journal import store_schema
 
 PER_NODE, PER_RUN = 200, 4000  #: lines
 LONGEST = 1100  #: characters of a line

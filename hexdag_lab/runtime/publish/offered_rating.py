@@ -6,10 +6,11 @@ import json
 from collections.abc import Sequence
 from typing import Any
 
-from ...core.machine.state import RunState
-from ...core.runs.action_diff import is_prose
-from ...core.runs.ratings import Rating
-from ...core.votes.ballot import Choice
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.action_diff import is_prose
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.core.votes.ballot import Choice
+
 from .step_list import RecordedStep
 
 

@@ -9,13 +9,14 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.base.serial import loads
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.queues.archive import PageEntry, WholeCase, gather_case
-from ...core.machine.queues.table import queue_of
-from ...core.machine.state import RunState
-from ...core.runs.cases import CaseRecord
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.queues.archive import PageEntry, WholeCase, gather_case
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord
+
 from .item_list import ReadBatch
 
 MAX_CACHED_PAGES = 8

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...core.base.errors import HexdagError
-from ...core.runs.run import NodeState
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.runs.run import NodeState
+
 from .run_view import RunView, step_reader
 from .step_list import RecordedStep
 from .step_reader import StepReader

@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from ...core.base.errors import InvalidAnswer
-from ...core.base.field_types import builtin, encodable
-from ...core.machine.questions.questions import may_answer, text_for
-from ...core.machine.state import RunState
-from ...core.runs.question import Question, chosen
+from hexdag_lab.core.base.errors import InvalidAnswer
+from hexdag_lab.core.base.field_types import builtin, encodable
+from hexdag_lab.core.machine.questions.questions import may_answer, text_for
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.question import Question, chosen
 
 
 class QuestionView:

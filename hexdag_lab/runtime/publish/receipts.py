@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...core.evidence.evidence import Evidence
-from ...core.machine.budget.item_costs import expected_cost
-from ...core.machine.explain.work import (
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.budget.item_costs import expected_cost
+from hexdag_lab.core.machine.explain.work import (
     affected_in,
     current_results,
     ended_in,
@@ -16,12 +16,13 @@ from ...core.machine.explain.work import (
     scored_in,
     started_in,
 )
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import terms_of
-from ...core.runs.metrics import Ranking, function_of, rankings
-from ...core.runs.run import NodeRecord
-from ...core.runs.value import Kept
-from ...core.studies.terms import MEAN_OF
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.runs.metrics import Ranking, function_of, rankings
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.terms import MEAN_OF
+
 from .results_shown import Change, Comparison, Receipt
 from .run_view import RunView, preview_in
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from ...core.base.safe_text import safe_line
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import ScopeRecord
-from ...core.machine.steps.unmarked_tools import describe_unmarked
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import ScopeRecord
+from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
+
 from .call_list import ModelCall
 from .run_view import RunView
 

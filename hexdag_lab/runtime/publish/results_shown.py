@@ -8,22 +8,23 @@ from difflib import get_close_matches
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import full_repr
-from ...core.base.safe_text import safe
-from ...core.base.screens import bundle
-from ...core.base.wording import natural
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.dag import Dag
-from ...core.dag.diff import Diff, PassCost, diff
-from ...core.dag.node import TEXT_PARAMS, NodeRef, name_of
-from ...core.evidence.evidence import Evidence
-from ...core.machine.explain.dry_runs import marked
-from ...core.machine.explain.pass_cost import GraphPass, pass_cost
-from ...core.machine.explain.work import version_at_end
-from ...core.runs.run import NodeState
-from ...worker.metrics import as_json, as_number
-from ...worker.results.preview import NONE, Preview
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import full_repr
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.screens import bundle
+from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import Diff, PassCost, diff
+from hexdag_lab.core.dag.node import TEXT_PARAMS, NodeRef, name_of
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.explain.pass_cost import GraphPass, pass_cost
+from hexdag_lab.core.machine.explain.work import version_at_end
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.worker.metrics import as_json, as_number
+from hexdag_lab.worker.results.preview import NONE, Preview
+
 from .action_changes import ActionChanges, action_changes, actions_frame
 from .item_changes import MAX_LISTED, ItemChanges
 from .item_values import state_in

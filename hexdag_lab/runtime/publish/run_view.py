@@ -12,45 +12,46 @@ from numbers import Integral
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, NotFinished, SchemaError, UnknownNode
-from ...core.base.field_types import brief
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import natural
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.display.text_diff import FunctionText
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.conflict import Conflict
-from ...core.dag.dag import Dag
-from ...core.dag.diff import Diff, diff
-from ...core.dag.node import NodeSpec
-from ...core.evidence.evidence import Evidence
-from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
-from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
-from ...core.machine.explain.outdated import outdated, why_outdated
-from ...core.machine.explain.pass_cost import versions_cost
-from ...core.machine.explain.stage_progress import failed_cases, stage_state
-from ...core.machine.explain.title import title_of
-from ...core.machine.explain.why import why
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.proposals.apply_proposal import waiting
-from ...core.machine.proposals.other_results import stale
-from ...core.machine.proposals.tool_voters import visible_to
-from ...core.machine.queues.table import is_stage, queue_of
-from ...core.machine.state import RunState, Version
-from ...core.machine.steps.announced import is_decided
-from ...core.machine.studies.opening import evidence_now
-from ...core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from ...core.runs.budget import Budget
-from ...core.runs.items import Items
-from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
-from ...core.runs.value import DATA_CODECS, Kept
-from ...core.studies.terms import StudyTerms
-from ...core.votes.advice import Advice
-from ...core.votes.agent import Seat
-from ...core.votes.credit import ToolCredit
-from ...core.votes.policies.people import deadline_of
-from ...worker.metrics import Metrics, numbers_from_json
-from ...worker.results.preview import NONE, Preview, preview_of
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, SchemaError, UnknownNode
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.text_diff import FunctionText
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import Diff, diff
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.explain.conversation import Remark, Rival, rivals, thread
+from hexdag_lab.core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
+from hexdag_lab.core.machine.explain.outdated import outdated, why_outdated
+from hexdag_lab.core.machine.explain.pass_cost import versions_cost
+from hexdag_lab.core.machine.explain.stage_progress import failed_cases, stage_state
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.proposals.apply_proposal import waiting
+from hexdag_lab.core.machine.proposals.other_results import stale
+from hexdag_lab.core.machine.proposals.tool_voters import visible_to
+from hexdag_lab.core.machine.queues.table import is_stage, queue_of
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.steps.announced import is_decided
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.items import Items
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.core.votes.advice import Advice
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.credit import ToolCredit
+from hexdag_lab.core.votes.policies.people import deadline_of
+from hexdag_lab.worker.metrics import Metrics, numbers_from_json
+from hexdag_lab.worker.results.preview import NONE, Preview, preview_of
+
 from .call_list import CallList
 from .case_passes import was_stage
 from .cases import Case, CaseList, CaseReader

@@ -7,15 +7,15 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.base.typed import OBJECT, Typed
-from ...core.dag.code.identity.function_code import defaults_in
-from ...core.dag.code.secrets import masked
-from ...core.dag.code.signature.params import as_given
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.dag import Entry
-from ...core.runs.inputs import taken_by_parameter
-from ...core.runs.value import Kept
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.typed import OBJECT, Typed
+from hexdag_lab.core.dag.code.identity.function_code import defaults_in
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.signature.params import as_given
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Entry
+from hexdag_lab.core.runs.inputs import taken_by_parameter
+from hexdag_lab.core.runs.value import Kept
 
 MOST_ITEMS = 100  #: a larger dict is one value
 LARGEST_INPUT = 4096  #: bytes; a larger input is data, and is shown by its size and hash

@@ -5,8 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from ...core.machine.queues.table import waiting_steps
-from ...core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.machine.queues.table import waiting_steps
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+
 from .cases import MAX_SHOWN, Case
 from .item_cells import ABSENT, shown_text
 from .run_view import case_view, step_reader

@@ -10,17 +10,18 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
-from ...core.dag.code_change import same_node
-from ...core.machine.explain.dry_runs import dry_run_note
-from ...core.machine.explain.work import version_at_end
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.items import ItemRow
-from ...core.runs.run import SETTLED, NodeRecord, NodeState
-from ...core.runs.value import Kept
-from ...worker.maps.outcomes import ItemOutcome, decode_batch, key_text
-from ...worker.maps.source import ItemSource, source_of
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, StoreUnavailable
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
+from hexdag_lab.core.machine.explain.work import version_at_end
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.items import ItemRow
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch, key_text
+from hexdag_lab.worker.maps.source import ItemSource, source_of
+
 from .action_changes import ActionChanges, latest_action_changes
 from .item_cells import ABSENT
 from .item_changes import MAX_BYTES, TOO_LARGE, ItemChanges

@@ -6,10 +6,11 @@ import json
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from ...core.base.safe_text import safe_line
-from ...core.machine.steps.record import StepState
-from ...core.proposals.tool_call import ProposedCall
-from ...core.runs.steps import call_text
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.steps.record import StepState
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.steps import call_text
+
 from .call_list import ModelCall
 
 

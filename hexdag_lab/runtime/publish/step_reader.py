@@ -8,15 +8,16 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.model_calls import CallReceipt, CallSource
-from ...core.runs.question import Question
-from ...core.runs.run import NodeRecord
-from ...core.runs.steps import StepOutcome
-from ...core.runs.value import DATA_CODECS
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.steps import StepOutcome
+from hexdag_lab.core.runs.value import DATA_CODECS
+
 from .call_list import CallList, ModelCall, WhyHidden
 from .case_passes import CasePasses, was_stage
 from .item_list import ReadBatch

@@ -7,16 +7,17 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...core.dag.conflict import Conflict
-from ...core.evidence.case_summary import CasesSummary
-from ...core.machine.case_tests.results import test_of
-from ...core.machine.case_tests.state import PastCaseTest
-from ...core.machine.queues.archive import with_only
-from ...core.machine.state import RunState
-from ...core.runs.case_runs import CaseSide
-from ...core.runs.cases import CaseRecord
-from ...core.runs.dry_run import DryRun
-from ...core.runs.run import NodeRecord
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.case_tests.results import test_of
+from hexdag_lab.core.machine.case_tests.state import PastCaseTest
+from hexdag_lab.core.machine.queues.archive import with_only
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.case_runs import CaseSide
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.run import NodeRecord
+
 from .action_changes import change_frame
 from .cases import Case
 from .past_cases import read_case

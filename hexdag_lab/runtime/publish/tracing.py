@@ -16,13 +16,13 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.machine import events as ev
-from ...core.machine.events import AnyEvent
-from ...core.machine.model_calls.evolve_calls import receipt_of, source_of
-from ...core.proposals.proposal import TERMINAL, ProposalState
-from ...core.runs.model_calls import CallReceipt, CallSource
-from ...core.runs.run import RunStatus
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, source_of
+from hexdag_lab.core.proposals.proposal import TERMINAL, ProposalState
+from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
+from hexdag_lab.core.runs.run import RunStatus
 
 Events = Callable[[int], Iterable[AnyEvent]]
 NAME = "hexdag_lab"

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from functools import cached_property
 
-from ...core.base.errors import NotFinished
-from ...core.base.safe_text import safe_line
-from ...core.runs.run import NodeState
+from hexdag_lab.core.base.errors import NotFinished
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.runs.run import NodeState
+
 from .action_changes import ActionChanges, acting_nodes
 from .run_view import RunView, reader_of
 from .trial_reader import TrialReader

@@ -8,17 +8,18 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.field_types import brief
-from ...core.base.wording import first_few
-from ...core.dag.conflict import Conflict
-from ...core.machine.explain.work import version_at_end
-from ...core.machine.state import RunState
-from ...core.machine.trials.rewind import RewoundPass
-from ...core.runs.items import NO_ITEMS
-from ...core.runs.model_calls import NO_CALLS
-from ...core.runs.run import NodeRecord
-from ...worker.maps.outcomes import key_text
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine.explain.work import version_at_end
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.trials.rewind import RewoundPass
+from hexdag_lab.core.runs.items import NO_ITEMS
+from hexdag_lab.core.runs.model_calls import NO_CALLS
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.worker.maps.outcomes import key_text
+
 from .item_changes import ItemChanges
 from .item_values import MapValues, has_outcomes, state_in
 from .latest_passes import entries_in

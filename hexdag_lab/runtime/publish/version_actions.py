@@ -12,14 +12,15 @@ from collections.abc import Hashable
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ...core.base.errors import NotFinished
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.explain.work import records_in, version_at_end
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.action_diff import ActionCall
-from ...core.runs.items import ItemIds
-from ...core.runs.run import NodeRecord, NodeState
-from ...worker.maps.outcomes import decode_batch
+from hexdag_lab.core.base.errors import NotFinished
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.explain.work import records_in, version_at_end
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.action_diff import ActionCall
+from hexdag_lab.core.runs.items import ItemIds
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.worker.maps.outcomes import decode_batch
+
 from .item_values import MapValues, state_in
 from .run_view import RunView, reader_of, step_reader
 

@@ -12,10 +12,11 @@ from importlib import import_module
 from pathlib import Path
 from typing import cast
 
-from ...core.base.errors import StoreUnavailable
-from ...core.base.urls import without_password
-from ...ports import Store
-from ..process_ids import owner_id, process_gone
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.base.urls import without_password
+from hexdag_lab.ports import Store
+from hexdag_lab.runtime.process_ids import owner_id, process_gone
+
 from .common import LARGEST, Wakeups, boot_id, check_sizes, host_clock, woken
 
 __all__ = [

@@ -12,9 +12,9 @@ from pathlib import Path
 from threading import Lock
 from urllib.parse import quote
 
-from ...core.base.errors import SchemaError
-from ...core.base.limits import MOST_CHANGE
-from ...ports import Limits, Row
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.limits import MOST_CHANGE
+from hexdag_lab.ports import Limits, Row
 
 LARGEST = MOST_CHANGE  #: bytes of a value or row, where the store itself has no lower limit
 

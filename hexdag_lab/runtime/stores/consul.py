@@ -25,8 +25,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from ...core.base.errors import SchemaError, StoreUnavailable
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
+from hexdag_lab.ports import CommitRefused, Durability, Lease, Limits, Row, Value
+
 from .common import DIGITS, numbered, packed, unpacked
 from .members import Members, Response
 from .server import WATCH_TIMEOUT, Address, ServerLease, ServerStore, Unclear

@@ -22,8 +22,9 @@ import math
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from typing import Any, NoReturn
 
-from ...core.base.errors import SchemaError, StoreUnavailable
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
+from hexdag_lab.ports import CommitRefused, Durability, Lease, Limits, Row, Value
+
 from .common import folder, numbered, packed, unpacked
 from .members import Members, Response
 from .server import BATCH, POLL_INTERVAL, WATCH_TIMEOUT, Address, ServerLease, ServerStore, Unclear

@@ -12,8 +12,9 @@ from collections.abc import AsyncGenerator, Mapping, Sequence
 from threading import Lock
 from typing import NamedTuple
 
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
-from ..process_ids import process_gone
+from hexdag_lab.ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from hexdag_lab.runtime.process_ids import process_gone
+
 from .common import LARGEST, Wakeups, check_sizes, woken
 
 _NAMED: dict[str, MemoryStore] = {}

@@ -26,7 +26,8 @@ from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 from redis.exceptions import AuthenticationError, AuthorizationError, ConnectionError, RedisError, TimeoutError
 
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from hexdag_lab.ports import CommitRefused, Durability, Lease, Limits, Row, Value
+
 from .server import REQUEST_TIMEOUT, WATCH_TIMEOUT, Address, ServerLease, ServerStore, Unclear
 
 _log = logging.getLogger(__name__)

@@ -26,10 +26,11 @@ from itertools import count, takewhile
 from typing import NamedTuple, TypeVar, TypeVarTuple
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from ...core.base.errors import StoreUnavailable
-from ...core.base.urls import HOSTS, without_password
-from ...ports import SHARED, CommitRefused, Durability, Lease, Limits, Row, StoreAway, Value
-from ..process_ids import process_gone
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.base.urls import HOSTS, without_password
+from hexdag_lab.ports import SHARED, CommitRefused, Durability, Lease, Limits, Row, StoreAway, Value
+from hexdag_lab.runtime.process_ids import process_gone
+
 from .common import check_sizes
 
 T = TypeVar("T")

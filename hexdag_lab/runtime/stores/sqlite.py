@@ -16,8 +16,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar, TypeVarTuple
 
-from ...core.base.errors import StoreUnavailable
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, StoreFull, Value
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.ports import CommitRefused, Durability, Lease, Limits, Row, StoreFull, Value
+
 from .common import LARGEST, Wakeups, check_sizes, woken
 from .sqlite_file import BATCH, BUSY_TIMEOUT, SqliteFile
 

@@ -16,9 +16,10 @@ from typing import NamedTuple
 
 import psutil
 
-from ...core.base.errors import StoreUnavailable
-from ...ports import CommitRefused, Lease, Row, Value
-from ..process_ids import process_gone
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.ports import CommitRefused, Lease, Row, Value
+from hexdag_lab.runtime.process_ids import process_gone
+
 from .common import boot_id, host_clock
 
 APPLICATION = 0x68784C42  # "hxLB", in the file's header

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ..simpool import Broken
+from hexdag_lab.testing.simpool import Broken
 
 LedgerScope = tuple[str, int | None]  #: a node, and its item
 

@@ -11,19 +11,20 @@ from dataclasses import replace
 from functools import partial
 from random import Random
 
-from ...core.dag.changeset import Changeset
-from ...core.machine import events as ev
-from ...core.machine import messages as ms
-from ...core.machine.proposals.other_results import rerun_from_scratch, run_again
-from ...core.machine.steps.other_scopes import SAME_CASES
-from ...core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE
-from ...core.votes.ballot import Choice
-from ...core.votes.policies.earned_trust import EarnedTrust
-from ...core.votes.policies.people import OwnerDecides
-from ...core.votes.policies.weights import Majority
-from ...core.votes.policy import Deadline
-from ..actors import Home
-from ..crowd import CHOICES, OWNER
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.other_results import rerun_from_scratch, run_again
+from hexdag_lab.core.machine.steps.other_scopes import SAME_CASES
+from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.earned_trust import EarnedTrust
+from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policies.weights import Majority
+from hexdag_lab.core.votes.policy import Deadline
+from hexdag_lab.testing.actors import Home
+from hexdag_lab.testing.crowd import CHOICES, OWNER
+
 from .ledger import DeskLedger
 
 POLICY = OwnerDecides() & Deadline(10, "accept")  #: most changes pass, so that nodes often start again

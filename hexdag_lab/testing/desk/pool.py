@@ -8,11 +8,12 @@ from functools import partial
 from itertools import count
 from random import Random
 
-from ...core.machine import effects as ef
-from ...core.machine import messages as ms
-from ...core.runs.shards import ItemLease
-from ...core.runs.steps import StepPlace, Wake
-from ..simpool import Attempt, PoolHome, SimPool
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.steps import StepPlace, Wake
+from hexdag_lab.testing.simpool import Attempt, PoolHome, SimPool
+
 from .ledger import DeskLedger
 from .program import DeskProgram, PassFailed, SimPass, lines_of
 from .reporter import SimEnd, SimReporter

@@ -11,11 +11,12 @@ from itertools import count
 from random import Random
 from typing import Any, NamedTuple
 
-from ...core.runs.model_calls import CallGrant, CallIntent, CallReceipt
-from ...core.runs.question import Ask
-from ...core.runs.steps import StepEnd, StepGrant, StepIntent, StepOutcome, StepPlace
-from ...core.runs.value import Kept
-from ..crowd import ANSWERS
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepOutcome, StepPlace
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.testing.crowd import ANSWERS
+
 from .ledger import DeskLedger, SimAction
 
 PRICE = Fraction(3)  #: dollars for a model call

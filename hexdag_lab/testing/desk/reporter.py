@@ -7,12 +7,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal, TypeVar
 
-from ...core.machine import effects as ef
-from ...core.machine import messages as ms
-from ...core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
-from ...core.runs.run import Failure
-from ...core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace, StepReport, Wake
-from ..simpool import Attempt, PoolHome
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace, StepReport, Wake
+from hexdag_lab.testing.simpool import Attempt, PoolHome
+
 from .program import DeskProgram, DeskReport, PassFailed
 
 T = TypeVar("T")

@@ -7,22 +7,23 @@ from base64 import b64encode
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
-from ...core.base.safe_text import ANSI, safe
-from ...core.base.wording import dollars
-from ...core.evidence.digits import rounded_score
-from ...core.machine.state import RunState
-from ...core.machine.studies.control import describe_control, spread_of
-from ...core.machine.studies.ending import may_end
-from ...core.machine.studies.finding import simplest_of
-from ...core.machine.studies.idle import why_idle
-from ...core.machine.studies.intervening import why_excluded
-from ...core.machine.studies.opening import evidence_now, extensions_of, openings
-from ...core.machine.studies.state import StudyState
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ...core.runs.model_calls import count_line
-from ...core.runs.run import NodeState
-from ...core.studies.terms import StudyTerms
+from hexdag_lab.core.base.safe_text import ANSI, safe
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.evidence.digits import rounded_score
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.control import describe_control, spread_of
+from hexdag_lab.core.machine.studies.ending import may_end
+from hexdag_lab.core.machine.studies.finding import simplest_of
+from hexdag_lab.core.machine.studies.idle import why_idle
+from hexdag_lab.core.machine.studies.intervening import why_excluded
+from hexdag_lab.core.machine.studies.opening import evidence_now, extensions_of, openings
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.runs.model_calls import count_line
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from . import wording
 from .evidence import terms_data
 from .figures import best_figures, column_margin, figures

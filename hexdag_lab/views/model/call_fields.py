@@ -7,9 +7,10 @@ from collections.abc import Collection
 from itertools import islice
 from typing import Any
 
-from ...core.base.safe_text import safe, visible
-from ...core.base.secrets import masked_text
-from ...runtime.publish.item_cells import leaves
+from hexdag_lab.core.base.safe_text import safe, visible
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.runtime.publish.item_cells import leaves
+
 from .item_fields import field_name, uncut_cell_text
 from .tool_data import ArgumentData, FieldData
 from .wording import clean

@@ -7,13 +7,14 @@ from collections.abc import Callable, Sequence
 from operator import sub
 from typing import Any, NamedTuple
 
-from ...core.base.safe_text import safe
-from ...core.base.wording import counted, dollars
-from ...core.machine.budget.limits import counts_dollars
-from ...core.machine.state import RunState
-from ...core.runs.model_calls import NO_CALLS, CallTotals, count_line
-from ...model_calls.formats.format import ChatMessage
-from ...runtime.publish.call_list import CallList, ModelCall
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals, count_line
+from hexdag_lab.model_calls.formats.format import ChatMessage
+from hexdag_lab.runtime.publish.call_list import CallList, ModelCall
+
 from . import wording
 from .call_data import CallPage, CallRow, CallTextData, MessageData
 

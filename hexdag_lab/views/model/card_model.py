@@ -6,38 +6,49 @@ from collections.abc import Callable, Iterator
 from fractions import Fraction
 from typing import Any
 
-from ...core.base.field_types import full_repr
-from ...core.base.wording import counted, dollars, duration, first_few, first_lines, listed, natural, shortened, span
-from ...core.dag.cells import CELLS, has_regions
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.secrets import masked
-from ...core.dag.code.source.pieces import default_values
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.conflict import Conflict
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.dag.regions import changed_regions, files_of, regions_in
-from ...core.machine.budget.limits import counts_dollars
-from ...core.machine.explain.case_report import changes_queue
-from ...core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
-from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
-from ...core.machine.explain.needed import describe_weightless_owner, needed_for
-from ...core.machine.explain.title import change_in_words
-from ...core.machine.explain.work import records_in
-from ...core.machine.model_calls.expected import calls_text, expected_calls, money_left
-from ...core.machine.proposals.apply_proposal import waiting
-from ...core.machine.proposals.impact import reaches_further
-from ...core.machine.state import RunState
-from ...core.machine.steps.unmarked_tools import describe_unmarked
-from ...core.machine.studies.opening import extensions_of, terms_of
-from ...core.machine.studies.requests import how_to_propose
-from ...core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
-from ...core.runs.plan import Plan, plan
-from ...core.runs.run import is_set_by_hand
-from ...core.votes.ballot import Ballot, Choice
-from ...core.votes.policies.people import deadline_of, opinion_of
-from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
-from ...core.votes.policy import Opinion, Policy, Verdict, progress_of
+from hexdag_lab.core.base.field_types import full_repr
+from hexdag_lab.core.base.wording import (
+    counted,
+    dollars,
+    duration,
+    first_few,
+    first_lines,
+    listed,
+    natural,
+    shortened,
+    span,
+)
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.pieces import default_values
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.regions import changed_regions, files_of, regions_in
+from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.explain.case_report import changes_queue
+from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
+from hexdag_lab.core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
+from hexdag_lab.core.machine.explain.needed import describe_weightless_owner, needed_for
+from hexdag_lab.core.machine.explain.title import change_in_words
+from hexdag_lab.core.machine.explain.work import records_in
+from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
+from hexdag_lab.core.machine.proposals.apply_proposal import waiting
+from hexdag_lab.core.machine.proposals.impact import reaches_further
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
+from hexdag_lab.core.machine.studies.opening import extensions_of, terms_of
+from hexdag_lab.core.machine.studies.requests import how_to_propose
+from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
+from hexdag_lab.core.runs.plan import Plan, plan
+from hexdag_lab.core.runs.run import is_set_by_hand
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policies.weights import ORCHESTRATORS, voting_weight
+from hexdag_lab.core.votes.policy import Opinion, Policy, Verdict, progress_of
+
 from . import wording
 from .review_data import BallotData, Card, CheckData
 from .shown_diff import review

@@ -7,16 +7,17 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Any, NamedTuple
 
-from ...core.base.field_types import brief
-from ...core.base.safe_text import safe, safe_line
-from ...core.base.secrets import HIDDEN
-from ...core.runs.action_diff import is_prose
-from ...core.runs.ratings import Rating
-from ...runtime.publish.cases import Case
-from ...runtime.publish.item_cells import CellPath, is_number, leaves, shown_text
-from ...runtime.publish.shown_cases import shown_results
-from ...worker.queues.finished import calls_in
-from ...worker.steps.arguments import describe
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.runs.action_diff import is_prose
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.item_cells import CellPath, is_number, leaves, shown_text
+from hexdag_lab.runtime.publish.shown_cases import shown_results
+from hexdag_lab.worker.queues.finished import calls_in
+from hexdag_lab.worker.steps.arguments import describe
+
 from .item_data import CaseRatingData, RatedField, RatedPartData
 from .item_fields import MAX_FIELDS, field_name
 

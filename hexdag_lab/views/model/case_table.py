@@ -10,16 +10,17 @@ from math import inf
 from textwrap import dedent
 from typing import Any
 
-from ...core.base.safe_text import safe, safe_line
-from ...core.base.wording import dollars, shortened
-from ...core.machine.queues.troubles import FLAG_ADVICE
-from ...core.runs.ratings import CaseCheck
-from ...runtime.publish.cases import MAX_SHOWN as MAX_LOADED
-from ...runtime.publish.cases import Case, CaseList
-from ...runtime.publish.item_cells import ABSENT, leaves
-from ...runtime.publish.run_view import case_view
-from ...runtime.publish.shown_cases import shown_actions, shown_results, shown_value
-from ...runtime.publish.step_list import RecordedStep
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.wording import dollars, shortened
+from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
+from hexdag_lab.core.runs.ratings import CaseCheck
+from hexdag_lab.runtime.publish.cases import MAX_SHOWN as MAX_LOADED
+from hexdag_lab.runtime.publish.cases import Case, CaseList
+from hexdag_lab.runtime.publish.item_cells import ABSENT, leaves
+from hexdag_lab.runtime.publish.run_view import case_view
+from hexdag_lab.runtime.publish.shown_cases import shown_actions, shown_results, shown_value
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+
 from .case_rating import rating_data
 from .item_data import CaseCheckLine, CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
 from .item_fields import MAX_CELL, cell_text, opened_fields

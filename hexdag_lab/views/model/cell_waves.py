@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ...core.base.safe_text import python_lines, safe_line, visible
-from ...core.dag.cell_graph import CellNode
-from ...plain_files.source.waves.marks import MarkedCells
+from hexdag_lab.core.base.safe_text import python_lines, safe_line, visible
+from hexdag_lab.core.dag.cell_graph import CellNode
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells
+
 from .cell_waves_data import CellEdgeData, CellNodeData, CellWavesData, NodeProgress
 from .evidence import metric_name
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...core.base.safe_text import safe_line
-from ...core.runs.action_diff import ActionChange
-from ...runtime.publish.action_changes import ActionChanges, ComparedItem
-from ...worker.maps.outcomes import key_text
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.runs.action_diff import ActionChange
+from hexdag_lab.runtime.publish.action_changes import ActionChanges, ComparedItem
+from hexdag_lab.worker.maps.outcomes import key_text
+
 from .item_data import ChangedAction, ChangedActions
 from .item_fields import cell_text, changed_fields, opened_fields
 

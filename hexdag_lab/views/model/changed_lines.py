@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...core.base.word_diff import MarkedLine, excerpt, marked_lines, text_of
+from hexdag_lab.core.base.word_diff import MarkedLine, excerpt, marked_lines, text_of
+
 from .review_data import ChangedLine, ChangedLines
 
 MAX_LINES = 4

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...core.base.wording import counted
-from ...core.evidence.row_changes import RowChanges
-from ...core.evidence.row_text import count_line, has_texts, limits_of, number_lines, room_for, rows_in_view
-from ...core.proposals.proposal import Proposal
-from ...lab import Run
-from ...lab.lab import connection_of, lab_of
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.evidence.row_changes import RowChanges
+from hexdag_lab.core.evidence.row_text import count_line, has_texts, limits_of, number_lines, room_for, rows_in_view
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import connection_of, lab_of
+
 from .review_data import ChangedRowsData, ShownRow
 
 MAX_ROWS = 200  #: that a page gets; Python has the others
@@ -20,7 +21,7 @@ def add_row_texts(run: Run, proposal: Proposal) -> Proposal:
     """Return a proposal for a live screen or a terminal. In the journal, its changed rows have no texts."""
     if proposal.evidence is None or proposal.evidence.row_changes is None:
         return proposal
-    from ...lab.scored_rows.of_studies import with_row_texts  # NumPy is slow to load
+    from hexdag_lab.lab.scored_rows.of_studies import with_row_texts  # NumPy is slow to load
 
     return replace(proposal, evidence=with_row_texts(connection_of(lab_of(run)), proposal.evidence))
 

@@ -5,16 +5,17 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from ...core.base.safe_text import safe
-from ...core.machine.state import RunState
-from ...core.votes.ballot import Choice
-from ...runtime.publish.conversations.conversation import (
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.runtime.publish.conversations.conversation import (
     ConversationTurn,
     RecordedConversation,
     argument_texts,
     changed_texts,
 )
-from ...runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+
 from .call_fields import field_data
 from .conversation_data import ConversationAsked, ThreadData, TurnData
 from .questions import asked as open_questions

@@ -11,22 +11,23 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from ...core.dag.cells import CELLS
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.machine.explain.case_report import case_report, changes_queue
-from ...core.machine.explain.conversation import rivals
-from ...core.machine.explain.dry_runs import marked
-from ...core.machine.explain.needed import as_seen_by, needed_for
-from ...core.machine.explain.title import title_of
-from ...core.machine.model_calls.expected import calls_text, expected_calls, money_left
-from ...core.machine.proposals.apply_proposal import deciders
-from ...core.machine.proposals.electorate import may_vote
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
-from ...core.machine.studies.requests import cannot_read
-from ...core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
-from ...core.studies.terms import StudyTerms
-from ...core.votes.policy import progress_of
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.machine.explain.case_report import case_report, changes_queue
+from hexdag_lab.core.machine.explain.conversation import rivals
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
+from hexdag_lab.core.machine.proposals.apply_proposal import deciders
+from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
+from hexdag_lab.core.machine.studies.requests import cannot_read
+from hexdag_lab.core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.core.votes.policy import progress_of
+
 from . import card_model, tally, tool_calls, wording
 from .evidence import evidence_data, fix_data, terms_data
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.base.safe_text import safe
-from ...core.base.secrets import masked_text
-from ...core.base.wording import shortened
-from ...core.dag.changeset import Changeset
-from ...core.dag.dag import Dag
-from ...core.machine.discussion.turns import is_revisable, may_tell, repliers
-from ...core.machine.explain.turns import thinking_agents
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...core.proposals.turn import AgentTurn
-from ...core.votes.ballot import Choice
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.discussion.turns import is_revisable, may_tell, repliers
+from hexdag_lab.core.machine.explain.turns import thinking_agents
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.turn import AgentTurn
+from hexdag_lab.core.votes.ballot import Choice
+
 from . import card_model, wording
 from .discussion_data import DiscussionData, NodeMark, PostData, RevisionData, SketchData, SketchNode
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from ...core.base.wording import counted, duration
-from ...core.dag.changeset import Changeset, NodeChange
-from ...core.dag.code.display.text_diff import Differ
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.replica.conflicts import Intent, Resolution
-from ...core.replica.copies import Copy
-from ...core.replica.view import Held, named
-from ...lab import SharedDraft
+from hexdag_lab.core.base.wording import counted, duration
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.display.text_diff import Differ
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.replica.conflicts import Intent, Resolution
+from hexdag_lab.core.replica.copies import Copy
+from hexdag_lab.core.replica.view import Held, named
+from hexdag_lab.lab import SharedDraft
+
 from . import wording
 from .page_data import ConflictChoice, DraftConflict, TableData
 from .shown_diff import shown

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Literal
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import (
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.digits import (
     margin_of,
     rounded_as_printed,
     rounded_gain,
@@ -15,11 +15,12 @@ from ...core.evidence.digits import (
     rounded_pair,
     rounded_share,
 )
-from ...core.evidence.evidence import Evidence, Gain
-from ...core.evidence.finding import Finding, Option
-from ...core.evidence.fix_summary import FixSummary
-from ...core.evidence.text import basis_of, other_figures, validation_line
-from ...core.studies.terms import StudyTerms
+from hexdag_lab.core.evidence.evidence import Evidence, Gain
+from hexdag_lab.core.evidence.finding import Finding, Option
+from hexdag_lab.core.evidence.fix_summary import FixSummary
+from hexdag_lab.core.evidence.text import basis_of, other_figures, validation_line
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from . import wording
 from .figures import MOST_METRICS, plus_minus
 from .review_data import EvidenceData, FindingData, FixData, ScoreChange, SideEffect, StepData, TermsData

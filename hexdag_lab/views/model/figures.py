@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from ...core.base.wording import span
-from ...core.evidence.digits import margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
-from ...core.machine.studies.control import spread_of
-from ...core.machine.studies.finding import much_worse_in, noise_of
-from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import ExperimentRecord
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.evidence.digits import margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
+from hexdag_lab.core.machine.studies.control import spread_of
+from hexdag_lab.core.machine.studies.finding import much_worse_in, noise_of
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+
 from . import wording
 from .study_data import BestFigures, ExperimentFigures, MetricFigure
 

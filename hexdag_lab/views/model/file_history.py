@@ -5,19 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ...core.base.safe_text import safe_line
-from ...core.dag.cells import Prompts, is_notebook, place
-from ...core.dag.code.display.text_diff import Differ
-from ...core.evidence.cost_text import cost_line
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import BaseComparison
-from ...core.evidence.finding import Finding
-from ...core.evidence.row_text import count_line
-from ...file_changes.history.code import FileCode, is_same_version, settings_texts
-from ...file_changes.history.diffs import cells_of_hers, pair_cells
-from ...file_changes.history.text import failed_check_of, is_fix, outcome_of, rows_of_scores, scored_on_other_rows
-from ...file_changes.history.version import FileVersion
-from ...plain_files.reporting.edit_text import EditText
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import Prompts, is_notebook, place
+from hexdag_lab.core.dag.code.display.text_diff import Differ
+from hexdag_lab.core.evidence.cost_text import cost_line
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.row_text import count_line
+from hexdag_lab.file_changes.history.code import FileCode, is_same_version, settings_texts
+from hexdag_lab.file_changes.history.diffs import cells_of_hers, pair_cells
+from hexdag_lab.file_changes.history.text import (
+    failed_check_of,
+    is_fix,
+    outcome_of,
+    rows_of_scores,
+    scored_on_other_rows,
+)
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.plain_files.reporting.edit_text import EditText
+
 from . import wording
 from .evidence import metric_name
 from .file_data import FileVersionRow, PlottedScore

@@ -5,24 +5,25 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.file_check import FileCheck, MainScore
-from ...core.evidence.finding import first_mistake, is_only_for_study, worst_first
-from ...core.evidence.text import verdict_line
-from ...core.machine.explain.needed import needed_for
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.studies.file_plan import FilePlan
-from ...file_changes.history.code import FileCode, is_same_version
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.version import FileVersion
-from ...lab import Study
-from ...plain_files.reporting.edit_text import EditText
-from ...plain_files.reporting.report_text import ReportText, spell_advice
-from ...plain_files.source.edits import changed_cells
-from ...plain_files.source.waves.marks import MarkedCells, mark_cells
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import FileCheck, MainScore
+from hexdag_lab.core.evidence.finding import first_mistake, is_only_for_study, worst_first
+from hexdag_lab.core.evidence.text import verdict_line
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.file_changes.history.code import FileCode, is_same_version
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.lab import Study
+from hexdag_lab.plain_files.reporting.edit_text import EditText
+from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
+from hexdag_lab.plain_files.source.edits import changed_cells
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells, mark_cells
+
 from . import wording
 from .changed_lines import changed_lines
 from .decision import heading

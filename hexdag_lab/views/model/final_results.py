@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...core.machine.explain.outdated import outdated
-from ...core.runs.run import NodeState
-from ...runtime.publish.run_view import RunView
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.runtime.publish.run_view import RunView
+
 from .node_panel import shown_as_data
 
 MAX_RESULTS = 3  #: with more, as after a sweep, the pane Results compares them better

@@ -12,18 +12,19 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import count
 from typing import Any
 
-from ...core.base.frozen import FrozenDict
-from ...core.base.persistent.overlay import Overlay
-from ...core.base.speedups import in_bulk, last_answer
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.conflict import Conflict
-from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...core.runs.items import ItemRecord
-from ...core.runs.run import STARTED, NodeRecord, NodeState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.speedups import in_bulk, last_answer
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.items import ItemRecord
+from hexdag_lab.core.runs.run import STARTED, NodeRecord, NodeState
+
 from . import wording
 from .queue_panel import stage_counts, with_stage_states
 

@@ -9,12 +9,12 @@ from itertools import islice
 from math import isnan
 from typing import Any, Literal
 
-from ...core.base.errors import HexdagError
-from ...core.base.field_types import encodable
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import dollars
-from ...runtime.publish.action_changes import ActionChanges, ComparedItem
-from ...runtime.publish.item_cells import (
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.runtime.publish.action_changes import ActionChanges, ComparedItem
+from hexdag_lab.runtime.publish.item_cells import (
     ABSENT,
     CellPath,
     cells_at,
@@ -26,8 +26,9 @@ from ...runtime.publish.item_cells import (
     sorted_by,
     whole_text,
 )
-from ...runtime.publish.item_changes import ChangedItem, ItemError
-from ...runtime.publish.shown_items import ItemFigures, ShownItems
+from hexdag_lab.runtime.publish.item_changes import ChangedItem, ItemError
+from hexdag_lab.runtime.publish.shown_items import ItemFigures, ShownItems
+
 from .changed_actions import change_text, changed_action, changed_actions
 from .item_data import ChangedSince, ItemColumn, ItemQuery, ItemTablePage, ItemTableRow, OldItem, OpenedItem
 from .item_fields import MAX_FIELDS, MAX_OPENED, cell_text, changed_fields, excerpts, field_name, opened_fields

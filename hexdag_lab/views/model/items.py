@@ -5,9 +5,10 @@ from __future__ import annotations
 from textwrap import dedent
 from typing import Any
 
-from ...core.runs.items import ItemRow
-from ...core.runs.run import NodeRecord, NodeState
-from ...runtime.publish.item_list import ItemList
+from hexdag_lab.core.runs.items import ItemRow
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.runtime.publish.item_list import ItemList
+
 from . import wording
 from .item_data import ItemFailure
 

@@ -7,12 +7,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...core.machine.explain.why import why
-from ...core.machine.state import RunState
-from ...core.runs import estimate
-from ...core.runs.model_calls import CallTotals
-from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
-from ...runtime.publish.node_output import Line
+from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs import estimate
+from hexdag_lab.core.runs.model_calls import CallTotals
+from hexdag_lab.core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
+from hexdag_lab.runtime.publish.node_output import Line
+
 from .calls import short_count, short_money, totals_by_node
 from .items import progress_line
 from .queue_panel import stage_counts, with_stage_states

@@ -7,21 +7,22 @@ from itertools import islice
 from textwrap import dedent
 from typing import Any
 
-from ...core.base.field_types import full_repr
-from ...core.base.wording import natural
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.explain.why import why
-from ...core.machine.queues.table import is_stage
-from ...core.machine.state import RunState
-from ...core.runs.items import ItemRecord
-from ...core.runs.metrics import NodeMetrics, rankings
-from ...core.runs.run import NodeState
-from ...runtime.publish.node_output import Line
-from ...runtime.publish.replay_notes import end_of_replay
-from ...runtime.publish.run_view import RunView, settings_of
-from ...worker.metrics import numbers_to_json
-from ...worker.results.preview import EXACT
+from hexdag_lab.core.base.field_types import full_repr
+from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.items import ItemRecord
+from hexdag_lab.core.runs.metrics import NodeMetrics, rankings
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.runtime.publish.node_output import Line
+from hexdag_lab.runtime.publish.replay_notes import end_of_replay
+from hexdag_lab.runtime.publish.run_view import RunView, settings_of
+from hexdag_lab.worker.metrics import numbers_to_json
+from hexdag_lab.worker.results.preview import EXACT
+
 from . import run_panel, wording
 from .queue_panel import with_stage_states
 from .readable import readable

@@ -6,11 +6,12 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...core.base.wording import counted
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.votes.ballot import Choice
-from ...runtime.publish.receipts import VersionScore
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.runtime.publish.receipts import VersionScore
+
 from .wording import clean, number
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.text import column_question, hidden_column_question
-from ...core.proposals.proposal import Proposal
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.text import column_question, hidden_column_question
+from hexdag_lab.core.proposals.proposal import Proposal
+
 from .review_data import ChoicesData, ColumnQuestionData
 
 MAX_OFFERS = 5

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from typing import Any, NamedTuple
 
-from ...core.base.safe_text import visible
-from ...core.base.wording import duration
-from ...core.machine.explain.dry_runs import marked
-from ...core.machine.questions.questions import may_answer, text_for
-from ...core.machine.state import RunState
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.question import WAS_DONE, Question
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.base.wording import duration
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.questions.questions import may_answer, text_for
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.question import WAS_DONE, Question
+
 from . import wording
 from .call_fields import argument_data, injected_fields
 from .tool_calls import MAX_NAME, MAX_ROWS, item_name, item_noun

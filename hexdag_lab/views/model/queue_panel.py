@@ -5,16 +5,17 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 
-from ...core.base.speedups import last_answer
-from ...core.base.wording import counted
-from ...core.machine.explain.stage_progress import case_counts, describe_counts, stage_state
-from ...core.machine.explain.why import why_no_case_begins
-from ...core.machine.queues.state import QueueState
-from ...core.machine.queues.table import graph_of, queue_of
-from ...core.machine.queues.troubles import FLAG_ADVICE, troubles
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...core.runs.budget import DAY
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts, stage_state
+from hexdag_lab.core.machine.explain.why import why_no_case_begins
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, troubles
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.budget import DAY
+
 from . import wording
 from .calls import money_today
 from .item_data import QueueHead

@@ -11,12 +11,12 @@ import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...core.machine.events import AnyEvent
-from ...core.machine.evolve import replayed
-from ...core.machine.state import RunState
-from ...runtime.journal.event_pages import RECENT
-from ...runtime.publish.feed import Feed
-from ...runtime.publish.node_output import Line
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.evolve import replayed
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.journal.event_pages import RECENT
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.node_output import Line
 
 MAX_QUEUE_EVENTS = 10_000  #: beyond this, a screen lists only the latest events of a queue, which are in memory
 KEEP_EVERY = 250  #: events between two states that are kept

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ...core.machine.explain.conversation import previous, thread
-from ...core.machine.explain.markdown import pull_request
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
+from hexdag_lab.core.machine.explain.conversation import previous, thread
+from hexdag_lab.core.machine.explain.markdown import pull_request
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+
 from . import wording
 from .decision import decision, expired
 from .evidence import steps_data

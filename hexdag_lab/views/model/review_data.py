@@ -6,7 +6,8 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from ...core.machine.explain.case_report import CaseReport
+from hexdag_lab.core.machine.explain.case_report import CaseReport
+
 from .item_data import ChangedActions, ChangedItems
 from .tool_data import ToolCallsData
 

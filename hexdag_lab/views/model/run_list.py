@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ...core.base.wording import counted, first_few
-from ...core.machine.explain.needed import needed_for
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import openings
-from ...core.runs.metrics import directed_objective
-from ...core.runs.run import NodeState
-from ...core.studies.terms import StudyTerms
-from ...lab.study.study import Study
-from ...runtime.publish.run_view import RunView, shown_inputs
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import openings
+from hexdag_lab.core.runs.metrics import directed_objective
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.lab.study.study import Study
+from hexdag_lab.runtime.publish.run_view import RunView, shown_inputs
+
 from . import wording
 from .calls import paid_money
 from .page_data import RunFacts, RunObjective, RunWaits

@@ -9,28 +9,29 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from ...core.base.field_types import full_repr
-from ...core.base.wording import duration, first_few, natural
-from ...core.evidence.digits import margin_of, rounded_pair
-from ...core.evidence.evidence import Evidence
-from ...core.machine.events import AnyEvent
-from ...core.machine.execution.holds import held_by
-from ...core.machine.explain.dry_runs import dry_run_note
-from ...core.machine.explain.needed import needed_for
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.explain.story import seen_by, sentence
-from ...core.machine.explain.turns import thinking_agents, troubles
-from ...core.machine.queues.table import is_stage
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...core.runs.budget import Budget
-from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
-from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ...runtime.publish.node_output import Line
-from ...runtime.publish.receipts import VersionScore
-from ...runtime.publish.results_shown import Receipt, told_apart
-from ...runtime.publish.run_view import RunView, settings_of
-from ...worker.metrics import as_json
+from hexdag_lab.core.base.field_types import full_repr
+from hexdag_lab.core.base.wording import duration, first_few, natural
+from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.events import AnyEvent
+from hexdag_lab.core.machine.execution.holds import held_by
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from hexdag_lab.runtime.publish.node_output import Line
+from hexdag_lab.runtime.publish.receipts import VersionScore
+from hexdag_lab.runtime.publish.results_shown import Receipt, told_apart
+from hexdag_lab.runtime.publish.run_view import RunView, settings_of
+from hexdag_lab.worker.metrics import as_json
+
 from . import models, outcomes, wording
 from .calls import money_line
 from .changed_lines import changed_lines

@@ -7,14 +7,15 @@ from collections.abc import Callable, Hashable
 from hashlib import sha256
 from typing import Any, NamedTuple
 
-from ...core.dag.code.display.text_diff import TextDiff
-from ...core.machine.explain.diffs import revision_diff, versions_diff
-from ...core.machine.explain.review import ObjectiveNote, new_code, objective_note
-from ...core.machine.proposals.signatures import origin
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import prompts_of
-from ...core.proposals.proposal import Proposal
-from ...lab.pull.preview import file_stamp, reviewed_diff
+from hexdag_lab.core.dag.code.display.text_diff import TextDiff
+from hexdag_lab.core.machine.explain.diffs import revision_diff, versions_diff
+from hexdag_lab.core.machine.explain.review import ObjectiveNote, new_code, objective_note
+from hexdag_lab.core.machine.proposals.signatures import origin
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import prompts_of
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.lab.pull.preview import file_stamp, reviewed_diff
+
 from .review_data import DiffData
 
 LONG = 2000  #: characters; a page gets a longer diff only once

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ...core.machine import events as ev
+from hexdag_lab.core.machine import events as ev
 
 NO_WORKER = "a worker"  #: if the event does not name it
 

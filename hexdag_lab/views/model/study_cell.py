@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import dollars
-from ...core.dag.cells import CELLS
-from ...core.dag.regions import changed_regions, region_name
-from ...core.evidence.finding import Finding, worst_first
-from ...core.machine.state import RunState
-from ...core.machine.studies.requests import proposals_of
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.studies.file_plan import FilePlan
-from ...lab import Study
-from ...lab.pull.pull import has_version
-from ...lab.pull.region_merge import with_her_edits
-from ...lab.pull.stale_prose import stale_prose
-from ...plain_files.cell_search import Search
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import changed_regions, region_name
+from hexdag_lab.core.evidence.finding import Finding, worst_first
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.requests import proposals_of
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.lab import Study
+from hexdag_lab.lab.pull.pull import has_version
+from hexdag_lab.lab.pull.region_merge import with_her_edits
+from hexdag_lab.lab.pull.stale_prose import stale_prose
+from hexdag_lab.plain_files.cell_search import Search
+
 from .cell_waves import cell_waves_data
 from .evidence import findings_data, metric_name
 from .report_cell import report_data

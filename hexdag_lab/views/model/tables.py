@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...core.base.wording import counted, dollars, first_few, size
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.runs.agent_calls import Call, CallOutcome, Usage
-from ...core.runs.region import Region, clock
-from ...core.runs.worker import Worker
-from ...core.votes.agent import EXECUTOR, Role, Seat
-from ...core.votes.trust import Standing
-from ...runtime.publish.receipts import VersionScore
+from hexdag_lab.core.base.wording import counted, dollars, first_few, size
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome, Usage
+from hexdag_lab.core.runs.region import Region, clock
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
+from hexdag_lab.core.votes.trust import Standing
+from hexdag_lab.runtime.publish.receipts import VersionScore
+
 from . import models, outcomes, wording
 from .page_data import TableCell, TableData, TonedText
 from .review_data import Tone

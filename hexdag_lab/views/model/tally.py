@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ...core.machine.explain.needed import as_seen_by, leaves, needed_for
-from ...core.machine.explain.review import from_catalog, set_by_hand
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import study_terms_in
-from ...core.proposals.proposal import Proposal
-from ...core.proposals.steer import End, Move
-from ...core.runs.run import SETTLED
-from ...core.votes.ballot import Choice
-from ...core.votes.policies.weights import Supermajority, count
+from hexdag_lab.core.machine.explain.needed import as_seen_by, leaves, needed_for
+from hexdag_lab.core.machine.explain.review import from_catalog, set_by_hand
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import study_terms_in
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.weights import Supermajority, count
+
 from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"

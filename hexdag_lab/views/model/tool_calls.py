@@ -7,22 +7,23 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...core.base.safe_text import visible
-from ...core.machine import events as ev
-from ...core.machine.explain.influence import Influence, influence_of
-from ...core.machine.explain.needed import needed_for
-from ...core.machine.proposals.call_ballots import why_not_editable, why_not_for_all
-from ...core.machine.proposals.electorate import may_vote
-from ...core.machine.proposals.tool_voters import is_left_to_agents, visible_to
-from ...core.machine.proposals.tool_votes import approvers
-from ...core.machine.queues.table import is_stage
-from ...core.machine.state import RunState
-from ...core.proposals.corrections import editable_arguments
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.proposals.tool_call import ProposedCall
-from ...core.votes.ballot import OBJECTIONS
-from ...core.votes.policies.people import OwnerDecides, deadline_of
-from ...core.votes.policies.presets import solo
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.explain.influence import Influence, influence_of
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable, why_not_for_all
+from hexdag_lab.core.machine.proposals.electorate import may_vote
+from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents, visible_to
+from hexdag_lab.core.machine.proposals.tool_votes import approvers
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.corrections import editable_arguments
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.votes.ballot import OBJECTIONS
+from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
+from hexdag_lab.core.votes.policies.presets import solo
+
 from .call_fields import argument_data, injected_fields
 from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean

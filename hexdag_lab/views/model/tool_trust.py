@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ...core.machine.state import RunState
-from ...core.votes.credit import ToolCredit
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.credit import ToolCredit
+
 from .page_data import TableCell, TableData
 from .tables import table, toned
 from .tool_calls import MAX_NAME, MAX_REASON, shown_to

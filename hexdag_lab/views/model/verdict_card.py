@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.cost_text import trade_off
-from ...core.evidence.digits import rounded_as_printed, rounded_interval, rounded_scores, rounded_share
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.figures import HoldoutVerdict
-from ...core.evidence.file_check import MainScore
-from ...core.evidence.text import advice_on_price, condition_of, cost_of_pass, how_chosen, rows_name, score_line
-from ...core.evidence.verdict_rule import verdict_of
-from ...core.runs.metrics import Direction, better
-from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
-from ...plain_files.reporting.report_text import ReportText
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.cost_text import trade_off
+from hexdag_lab.core.evidence.digits import rounded_as_printed, rounded_interval, rounded_scores, rounded_share
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.text import advice_on_price, condition_of, cost_of_pass, how_chosen, rows_name, score_line
+from hexdag_lab.core.evidence.verdict_rule import verdict_of
+from hexdag_lab.core.runs.metrics import Direction, better
+from hexdag_lab.plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
+from hexdag_lab.plain_files.reporting.report_text import ReportText
+
 from .changed_rows import changed_rows
 from .review_data import ChangedLines, IntervalPicture, IntervalRow, ScoreChange, ShownScores, Tone, VerdictCardData
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ...core.base.safe_text import safe_line
-from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import CONTROL
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import CONTROL
 
 #: By the node of a file's run, what it does for a proposal.
 _LAST_STEPS = {

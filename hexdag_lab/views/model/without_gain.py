@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import rounded_gain
-from ...core.evidence.evidence import Evidence
-from ...core.machine.studies.requests import proposals_of
-from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import describe_count
-from ...lab import Study
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.digits import rounded_gain
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.studies.requests import proposals_of
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import describe_count
+from hexdag_lab.lab import Study
+
 from . import wording
 
 MAX_IDEAS = 6

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 
-from ...core.base.safe_text import ANSI
-from ...core.base.wording import duration, shortened
-from ...lab.kernel import panel_serve_arguments
+from hexdag_lab.core.base.safe_text import ANSI
+from hexdag_lab.core.base.wording import duration, shortened
+from hexdag_lab.lab.kernel import panel_serve_arguments
 
 _SERVER = "hexdag-lab serve" if panel_serve_arguments() is None else "panel serve"
 NOT_SIGNED_IN = (

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from ...core.machine.state import RunState
-from ...core.runs.run import SETTLED, NodeRecord, NodeState
-from ...runtime.publish.action_changes import is_other_outcome, latest_action_changes
-from ...runtime.publish.run_view import RunView
-from ..model.changed_actions import changed_actions
-from ..model.item_data import ChangedActions
-from ..render.comparison import actions_html
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.runtime.publish.action_changes import is_other_outcome, latest_action_changes
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.views.model.changed_actions import changed_actions
+from hexdag_lab.views.model.item_data import ChangedActions
+from hexdag_lab.views.render.comparison import actions_html
+
 from .node_outputs import Bundle
 
 _ENDED = (NodeState.SUCCEEDED, NodeState.FAILED, NodeState.SKIPPED)

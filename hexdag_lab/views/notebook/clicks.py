@@ -12,8 +12,8 @@ from functools import cache, partial
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ...lab.kernel import current_shell
-from ..session.updates import Updates
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.views.session.updates import Updates
 
 Receiver = Callable[[Any], None]
 

@@ -8,18 +8,19 @@ from functools import partial
 
 from IPython.display import display
 
-from ...core.base.safe_text import safe
-from ...core.dag.code.source.literals import literal
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.node import SOURCE, NodeSpec
-from ...core.machine.explain.dry_runs import USE_A_DRY_RUN
-from ...core.machine.model_calls.estimates import one_pass
-from ...core.runs.model_calls import dollars
-from ...lab.kernel import in_kernel, run_variable
-from ...lab.notebook.live_graph import LiveGraph, edit_status
-from ...lab.proposal import ProposalHandle
-from ...lab.results import listed
-from ...runtime.publish.run_view import RunView
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.code.source.literals import literal
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN
+from hexdag_lab.core.machine.model_calls.estimates import one_pass
+from hexdag_lab.core.runs.model_calls import dollars
+from hexdag_lab.lab.kernel import in_kernel, run_variable
+from hexdag_lab.lab.notebook.live_graph import LiveGraph, edit_status
+from hexdag_lab.lab.proposal import ProposalHandle
+from hexdag_lab.lab.results import listed
+from hexdag_lab.runtime.publish.run_view import RunView
+
 from .node_displays import NodeDisplays
 from .proposal_outputs import display_until_decided
 

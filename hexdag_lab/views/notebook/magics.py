@@ -25,29 +25,29 @@ from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
 from IPython.display import display
 
-from ...agents.model_config import EXAMPLE
-from ...core.base.errors import HexdagError
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.syntax import tree_or_none
-from ...core.dag.conflict import Conflict
-from ...core.dag.dag import Dag
-from ...core.dag.diff import diff
-from ...core.dag.followers import followers
-from ...core.dag.node import node
-from ...core.machine.explain.diffs import proposal_diff
-from ...core.machine.explain.dry_runs import marked
-from ...core.machine.explain.review import objective_note
-from ...core.proposals.proposal import Proposal, run_of
-from ...lab import Lab, Run
-from ...lab.kernel import in_kernel
-from ...lab.lab import connection_of, open_labs
-from ...lab.question import QuestionHandle
-from ...lab.run_index import GOING_ON
-from ...llm import LLMAgent
-from ...plain_files.prompts.kernel_calls import record_calls_of
-from ...runtime.thread import LoopThread
-from ..model.shown_diff import shown
-from ..render.pictures import listing
+from hexdag_lab.agents.model_config import EXAMPLE
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.syntax import tree_or_none
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import diff
+from hexdag_lab.core.dag.followers import followers
+from hexdag_lab.core.dag.node import node
+from hexdag_lab.core.machine.explain.diffs import proposal_diff
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.explain.review import objective_note
+from hexdag_lab.core.proposals.proposal import Proposal, run_of
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.lab.kernel import in_kernel
+from hexdag_lab.lab.lab import connection_of, open_labs
+from hexdag_lab.lab.question import QuestionHandle
+from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.llm import LLMAgent
+from hexdag_lab.plain_files.prompts.kernel_calls import record_calls_of
+from hexdag_lab.runtime.thread import LoopThread
+from hexdag_lab.views.model.shown_diff import shown
+from hexdag_lab.views.render.pictures import listing
 
 T = TypeVar("T")
 
@@ -216,7 +216,7 @@ def _status(lab: Lab) -> Iterator[str]:
 
 
 def _show_inbox(lab: Lab) -> None:
-    from ..render import terminal
+    from hexdag_lab.views.render import terminal
 
     waiting, console = lab.inbox(), terminal.SafeConsole()
     for proposal in waiting:

@@ -18,15 +18,16 @@ from typing import TYPE_CHECKING, Any
 
 from IPython.display import DisplayHandle
 
-from ...core.base.errors import HexdagError
-from ...core.machine.state import RunState
-from ...core.runs.run import SETTLED, NodeState
-from ...lab.kernel import in_kernel
-from ...lab.notebook.live_graph import LiveGraph
-from ...lab.run import run_following
-from ...lab.waiting import await_previews
-from ...runtime.publish.run_view import RunView, hides_result
-from ...worker.cell.recording import MOST_DISPLAYS
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeState
+from hexdag_lab.lab.kernel import in_kernel
+from hexdag_lab.lab.notebook.live_graph import LiveGraph
+from hexdag_lab.lab.run import run_following
+from hexdag_lab.lab.waiting import await_previews
+from hexdag_lab.runtime.publish.run_view import RunView, hides_result
+from hexdag_lab.worker.cell.recording import MOST_DISPLAYS
+
 from .action_outputs import CellActions
 from .node_outputs import Bundle, dry_run_lines, fitted, joined, outputs_of, state_lines, state_of
 from .version_offers import VersionOffers

@@ -9,24 +9,24 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe, safe_line
-from ...core.machine.explain.dry_runs import DRY_RUN, dry_run_note
-from ...core.machine.history import code_from_cells
-from ...core.machine.model_calls.cost_guard import open_holds, why_held
-from ...core.runs.run import NodeRecord, NodeState, RunStatus
-from ...core.runs.value import Kept
-from ...lab.tracebacks import as_in_jupyter
-from ...runtime.publish.feed import Feed
-from ...runtime.publish.results_shown import missing_metric
-from ...runtime.publish.run_view import Read, RunView
-from ...worker.cell.recording import OutputItem
-from ...worker.results.preview import Preview
-from ...worker.results.preview_html import html_of
-from ..model.calls import totals_by_node
-from ..model.models import progress_with_calls
-from ..model.readable import readable
-from ..model.run_panel import AFTER_LOSS
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.machine.explain.dry_runs import DRY_RUN, dry_run_note
+from hexdag_lab.core.machine.history import code_from_cells
+from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.lab.tracebacks import as_in_jupyter
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.runtime.publish.results_shown import missing_metric
+from hexdag_lab.runtime.publish.run_view import Read, RunView
+from hexdag_lab.views.model.calls import totals_by_node
+from hexdag_lab.views.model.models import progress_with_calls
+from hexdag_lab.views.model.readable import readable
+from hexdag_lab.views.model.run_panel import AFTER_LOSS
+from hexdag_lab.worker.cell.recording import OutputItem
+from hexdag_lab.worker.results.preview import Preview
+from hexdag_lab.worker.results.preview_html import html_of
 
 MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote

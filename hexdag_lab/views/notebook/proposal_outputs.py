@@ -9,11 +9,11 @@ from typing import Any
 
 from IPython.display import DisplayHandle
 
-from ...core.base.errors import HexdagError
-from ...core.machine.case_tests.results import test_of
-from ...core.proposals.proposal import Proposal
-from ...lab.kernel import current_shell, in_kernel
-from ...runtime.publish.feed import Feed
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.case_tests.results import test_of
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.lab.kernel import current_shell, in_kernel
+from hexdag_lab.runtime.publish.feed import Feed
 
 Draw = Callable[[], Mapping[str, Any]]
 """Returns an output by media type, for the proposals as they are now."""

@@ -8,8 +8,9 @@ from typing import Any
 
 import ipywidgets
 
-from ...core.base.errors import HexdagError
-from ...lab.proposal import ProposalHandle
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.lab.proposal import ProposalHandle
+
 from .clicks import hear_beside_cells
 
 

@@ -11,17 +11,17 @@ from weakref import WeakSet
 
 from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
 
-from ...core.base.errors import DagError
-from ...core.dag.code_change import renewed, same_code, same_node
-from ...core.dag.dag import Dag
-from ...core.dag.node import Node, NodeSpec
-from ...core.machine.state import RunState
-from ...core.studies.terms import parent_of
-from ...lab import Run
-from ...lab.kernel import current_shell
-from ...lab.lab import connection_of, open_labs
-from ...lab.notebook.definitions import functions_in
-from ...lab.notebook.live_graph import live_graph_of
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.code_change import renewed, same_code, same_node
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import Node, NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.lab import connection_of, open_labs
+from hexdag_lab.lab.notebook.definitions import functions_in
+from hexdag_lab.lab.notebook.live_graph import live_graph_of
 
 _watched: WeakSet[InteractiveShell] = WeakSet()
 

@@ -7,19 +7,20 @@ from html import escape
 
 import ipywidgets
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.machine.model_calls.cost_guard import open_holds
-from ...core.machine.state import RunState
-from ...core.runs.run import SETTLED
-from ...lab.notebook.live_graph import LiveGraph
-from ...lab.run import run_following
-from ...lab.trial import TrialHandle
-from ...runtime.publish.item_values import WITH_RESULT
-from ...runtime.publish.run_view import values_in
-from ...runtime.publish.shown_items import ShownItems
-from ..model.item_data import ItemQuery
-from ..model.item_table import ItemTable
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.model_calls.cost_guard import open_holds
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.lab.notebook.live_graph import LiveGraph
+from hexdag_lab.lab.run import run_following
+from hexdag_lab.lab.trial import TrialHandle
+from hexdag_lab.runtime.publish.item_values import WITH_RESULT
+from hexdag_lab.runtime.publish.run_view import values_in
+from hexdag_lab.runtime.publish.shown_items import ShownItems
+from hexdag_lab.views.model.item_data import ItemQuery
+from hexdag_lab.views.model.item_table import ItemTable
+
 from .clicks import hear_beside_cells
 
 FEW = 5  #: items that are tried

@@ -8,27 +8,28 @@ from difflib import unified_diff
 from html import escape
 from typing import TYPE_CHECKING
 
-from ...core.base.safe_text import python_lines, safe_line, visible
-from ...core.base.wording import listed
-from ...core.dag.cells import CELLS
-from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.code_change import same_node
-from ...core.dag.regions import changed_regions
-from ...core.machine.history import divergence_of, revisions_of
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import ProposalState
-from ...lab import ProposalHandle
-from ...lab.kernel import current_shell
-from ...lab.notebook.live_graph import LiveGraph
-from ...lab.notebook.taken_cells import new_imports
-from ...lab.queues.cell import CellsBehind
-from ..model.shown_diff import review
-from ..render.module import STATIC
-from ..render.pictures import listing
+from hexdag_lab.core.base.safe_text import python_lines, safe_line, visible
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.regions import changed_regions
+from hexdag_lab.core.machine.history import divergence_of, revisions_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.lab import ProposalHandle
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.notebook.live_graph import LiveGraph
+from hexdag_lab.lab.notebook.taken_cells import new_imports
+from hexdag_lab.lab.queues.cell import CellsBehind
+from hexdag_lab.views.model.shown_diff import review
+from hexdag_lab.views.render.module import STATIC
+from hexdag_lab.views.render.pictures import listing
+
 from .node_outputs import Bundle
 
 if TYPE_CHECKING:
-    from ...lab.pull.cell_edits import CellEdits
+    from hexdag_lab.lab.pull.cell_edits import CellEdits
 
 
 class VersionOffers:
@@ -61,7 +62,7 @@ class VersionOffers:
         return divergence_of(state, name).decided
 
     def _make(self, state: RunState, behind: list[str]) -> None:
-        from ...lab.pull.cell_edits import cell_edits, executed_project  # libcst is slow to load
+        from hexdag_lab.lab.pull.cell_edits import cell_edits, executed_project  # libcst is slow to load
 
         graph, project = self._graph, executed_project(self._graph)
         removed = [name for name in graph.sync.rewritten if name not in state.dag]
@@ -97,8 +98,8 @@ def display_queue_offer(behind: CellsBehind) -> bool:
     Return whether it was offered."""
     from IPython.display import publish_display_data
 
-    from ...lab.pull.cell_edits import cell_edits, executed_cells  # libcst is slow to load
-    from ...lab.pull.project import Project
+    from hexdag_lab.lab.pull.cell_edits import cell_edits, executed_cells  # libcst is slow to load
+    from hexdag_lab.lab.pull.project import Project
 
     shell = current_shell()
     if shell is None or shell.history_manager is None:

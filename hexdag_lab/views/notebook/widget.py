@@ -14,20 +14,21 @@ from uuid import uuid4
 import anywidget
 import traitlets
 
-from ...core.base.errors import HexdagError
-from ...lab import Lab, Run, SharedDraft
-from ...lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, in_kernel
-from ...lab.lab import lab_of
-from ..model.drafts import SETTLED, offered
-from ..model.item_data import ItemQuery
-from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
-from ..render.module import bundle_text
-from ..session.item_parts import ItemsPart, TrialPart
-from ..session.lab_pages import draft_data
-from ..session.proposal_card import ConversationPart, ProposalPart, RequestsPart
-from ..session.updates import Bench, Gone
-from ..session.user_session import Identity, UserSession
-from ..session.workbench import DECIDING, PageAddress, SendToPage, Workbench
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.lab import Lab, Run, SharedDraft
+from hexdag_lab.lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, in_kernel
+from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.views.model.drafts import SETTLED, offered
+from hexdag_lab.views.model.item_data import ItemQuery
+from hexdag_lab.views.model.messages import DoChoose, HelloMessage, ToPage, ToServer
+from hexdag_lab.views.render.module import bundle_text
+from hexdag_lab.views.session.item_parts import ItemsPart, TrialPart
+from hexdag_lab.views.session.lab_pages import draft_data
+from hexdag_lab.views.session.proposal_card import ConversationPart, ProposalPart, RequestsPart
+from hexdag_lab.views.session.updates import Bench, Gone
+from hexdag_lab.views.session.user_session import Identity, UserSession
+from hexdag_lab.views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
+
 from .clicks import hear_beside_cells
 
 #: seconds between the greetings in the name of a page that the kernel cannot hear

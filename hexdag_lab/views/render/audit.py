@@ -11,10 +11,11 @@ from rich.cells import cell_len, set_cell_size
 from rich.console import Group
 from rich.text import Text
 
-from ...core.base.safe_text import visible
-from ...core.base.wording import counted
-from ...core.machine.explain.dry_runs import marked
-from ..model.wording import clean
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.views.model.wording import clean
+
 from .terminal import diff
 
 WIDEST = 40  #: characters of names and other untrusted text in a column

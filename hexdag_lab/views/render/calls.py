@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from html import escape
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import dots_more
-from ...runtime.publish.call_list import CallList, ModelCall
-from ..model.calls import PAGE, call_row, remarks_on
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import dots_more
+from hexdag_lab.runtime.publish.call_list import CallList, ModelCall
+from hexdag_lab.views.model.calls import PAGE, call_row, remarks_on
+
 from .pictures import NO_MATH
 
 HEADS = ("", "by", "model", "tokens", "cost", "seconds", "")

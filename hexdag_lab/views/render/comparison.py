@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 
-from ...core.base.safe_text import safe
-from ...core.base.word_diff import inline_changes
-from ...core.base.wording import counted
-from ...runtime.publish.results_shown import Change, Comparison, change_text
-from ..model.changed_actions import changed_actions
-from ..model.changed_items import ChangedItemLists
-from ..model.item_data import ChangedAction, ChangedActions, ChangedItems, ItemField
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.word_diff import inline_changes
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.runtime.publish.results_shown import Change, Comparison, change_text
+from hexdag_lab.views.model.changed_actions import changed_actions
+from hexdag_lab.views.model.changed_items import ChangedItemLists
+from hexdag_lab.views.model.item_data import ChangedAction, ChangedActions, ChangedItems, ItemField
+
 from .pictures import NO_MATH
 
 MAX_UNFOLDED = 6  #: changed actions of a node, so that its table of items stays in sight

@@ -8,21 +8,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from html import escape
 
-from ...core.base.safe_text import safe_line, visible
-from ...core.dag.cells import CELLS
-from ...core.dag.code.secrets import masked_code
-from ...core.dag.regions import region_name, tidied_regions
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.finding import MARKS, count_passed
-from ...core.evidence.text import method_of, pass_lines, score_line, verdict_line
-from ...core.machine.explain import checklist
-from ...core.machine.explain.title import title_of
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, prompts_of
-from ...core.machine.studies.state import StudyState
-from ...core.proposals.proposal import Proposal
-from ..model.figures import score_column
-from ..model.shown_diff import review
+from hexdag_lab.core.base.safe_text import safe_line, visible
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.regions import region_name, tidied_regions
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import MARKS, count_passed
+from hexdag_lab.core.evidence.text import method_of, pass_lines, score_line, verdict_line
+from hexdag_lab.core.machine.explain import checklist
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, prompts_of
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.views.model.figures import score_column
+from hexdag_lab.views.model.shown_diff import review
+
 from .pictures import listing
 
 _POLICY = "default-src 'none'; style-src 'unsafe-inline'"

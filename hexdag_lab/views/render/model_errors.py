@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from html import escape
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
-from ...core.runs.model_errors import ConfusionMatrix, ModelErrors, ResidualBin, spell_amount
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ModelErrors, ResidualBin, spell_amount
 
 RIGHT = "#56B4E9"
 WRONG = "#D55E00"

@@ -12,16 +12,17 @@ from dataclasses import replace
 from html import escape
 from typing import Any
 
-from ...core.base.word_diff import LONG_LINE, Stretch, marked_lines
-from ...core.base.wording import counted, dots_more, first_few, shortened
-from ...core.dag.code.source.text_nodes import is_text, own_params
-from ...core.dag.dag import Dag
-from ...core.dag.diff import Diff
-from ...core.dag.keys import outdated
-from ...core.dag.node import SOURCE, NodeSpec
-from ...core.dag.options import FOR_EACH_ITEM
-from ..model import wording
-from ..model.graph import ADDED, CHANGED, REMOVED, Places, layout
+from hexdag_lab.core.base.word_diff import LONG_LINE, Stretch, marked_lines
+from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortened
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import Diff
+from hexdag_lab.core.dag.keys import outdated
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+from hexdag_lab.core.dag.options import FOR_EACH_ITEM
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.graph import ADDED, CHANGED, REMOVED, Places, layout
+
 from .svg import FRAMES, PLAIN, SIGNS, box, curve, dag_svg, sheet
 
 HTML, SVG = "text/html", "image/svg+xml"

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from html import escape
 
-from ...core.base.safe_text import safe_line
-from ...core.dag.cells import has_regions
-from ...core.dag.changeset import Changeset
-from ...core.dag.diff import diff
-from ...core.evidence.evidence import Evidence
-from ...core.evidence.finding import MARKS, count_passed
-from ...core.evidence.text import method_of, steps_of
-from ...core.machine.explain.case_report import CaseReport, case_report, report_lines
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover
-from ...core.proposals.proposal import Proposal
-from ..model import card_model, tool_calls
-from ..model.evidence import evidence_data
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import has_regions
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.diff import diff
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import MARKS, count_passed
+from hexdag_lab.core.evidence.text import method_of, steps_of
+from hexdag_lab.core.machine.explain.case_report import CaseReport, case_report, report_lines
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, handover
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.views.model import card_model, tool_calls
+from hexdag_lab.views.model.evidence import evidence_data
+
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html
 from .terminal import study_lines

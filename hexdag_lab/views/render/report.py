@@ -16,31 +16,32 @@ from html import escape
 from itertools import islice
 from typing import Any
 
-from ...core.base.safe_text import visible
-from ...core.machine.events import AnyEvent, ProposalMade
-from ...core.machine.evolve import evolve
-from ...core.machine.explain.dry_runs import dry_run_note, status_text
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.explain.story import seen_by, sentence
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...core.runs.run import NodeState
-from ...core.runs.value import Kept
-from ...runtime.publish.receipts import VersionScores
-from ...runtime.publish.run_view import RunView
-from ...worker.results.preview import Preview, fitted, size_of
-from ..model import models, run_panel, tables, wording
-from ..model.calls import box_labels, money_line
-from ..model.case_table import saved_cases
-from ..model.decision import decision
-from ..model.graph import Stream
-from ..model.items import saved_items
-from ..model.messages import LabelsMessage
-from ..model.node_panel import failure_of, shown_as_data
-from ..model.queue_panel import cases_line
-from ..model.shown_diff import between
-from ..model.spans import spans_of
-from ..model.tool_calls import is_about_call
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.machine.events import AnyEvent, ProposalMade
+from hexdag_lab.core.machine.evolve import evolve
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.runtime.publish.receipts import VersionScores
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.views.model import models, run_panel, tables, wording
+from hexdag_lab.views.model.calls import box_labels, money_line
+from hexdag_lab.views.model.case_table import saved_cases
+from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.graph import Stream
+from hexdag_lab.views.model.items import saved_items
+from hexdag_lab.views.model.messages import LabelsMessage
+from hexdag_lab.views.model.node_panel import failure_of, shown_as_data
+from hexdag_lab.views.model.queue_panel import cases_line
+from hexdag_lab.views.model.shown_diff import between
+from hexdag_lab.views.model.spans import spans_of
+from hexdag_lab.views.model.tool_calls import is_about_call
+from hexdag_lab.worker.results.preview import Preview, fitted, size_of
+
 from .module import bundle_text
 from .versions import side_by_side
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import textwrap
 from html import escape
 
-from ...core.machine.studies.control import describe_control
-from ...core.machine.studies.state import StudyState
-from ...core.runs.metrics import better
-from ..model import wording
-from ..model.figures import best_figures, figures
+from hexdag_lab.core.machine.studies.control import describe_control
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.metrics import better
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.figures import best_figures, figures
 
 MOST_ROWS = 10
 MOST_NOTES = 6  #: lines of the control's finding

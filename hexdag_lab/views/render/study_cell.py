@@ -5,19 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from html import escape
 
-from ...core.base.safe_text import python_lines, safe_line, visible
-from ...core.dag.code.secrets import masked_code
-from ...core.evidence.finding import checklist
-from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE
-from ...lab import Study
-from ...plain_files.cell_search import Search
-from ...plain_files.reporting.report import Report
-from ..model import wording
-from ..model.evidence import metric_name
-from ..model.figures import score_column
-from ..model.study_cell import findings_in_cell, latest_proposal, study_cell
-from ..model.study_data import CellEdit, ReportData, StudyCellData
+from hexdag_lab.core.base.safe_text import python_lines, safe_line, visible
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.finding import checklist
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.lab import Study
+from hexdag_lab.plain_files.cell_search import Search
+from hexdag_lab.plain_files.reporting.report import Report
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.evidence import metric_name
+from hexdag_lab.views.model.figures import score_column
+from hexdag_lab.views.model.study_cell import findings_in_cell, latest_proposal, study_cell
+from hexdag_lab.views.model.study_data import CellEdit, ReportData, StudyCellData
+
 from .pictures import listing
 from .proposal import FOR_BUTTONS, card_pictures
 from .prose import prose_html

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from html import escape
 
-from ...core.base.wording import counted, shortened
-from ...core.dag.dag import Dag
-from ...core.machine.explain.dry_runs import status_text
-from ...core.machine.state import RunState
-from ...core.runs.model_calls import CallTotals
-from ...core.runs.run import NodeRecord, NodeState
-from ..model.calls import totals_by_node
-from ..model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
-from ..model.models import MARKS, progress_with_calls
-from ..model.queue_panel import stage_counts, with_stage_states
+from hexdag_lab.core.base.wording import counted, shortened
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.explain.dry_runs import status_text
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import CallTotals
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.views.model.calls import totals_by_node
+from hexdag_lab.views.model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
+from hexdag_lab.views.model.models import MARKS, progress_with_calls
+from hexdag_lab.views.model.queue_panel import stage_counts, with_stage_states
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js
 COLOURS: dict[NodeState, str] = {

@@ -22,27 +22,28 @@ from rich.segment import Segment
 from rich.table import Table
 from rich.text import Text
 
-from ...core.base.safe_text import UNSAFE, safe, safe_line
-from ...core.base.word_diff import LONG_LINE, marked_lines
-from ...core.base.wording import dots_more, duration
-from ...core.evidence.finding import Reader
-from ...core.evidence.text import verdict_line
-from ...core.machine.explain.case_report import case_report, report_lines
-from ...core.machine.explain.dry_runs import dry_run_note, status_text
-from ...core.machine.explain.turns import thinking_agents, troubles
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
-from ...core.proposals.proposal import Proposal
-from ...core.runs.run import NodeState
-from ...core.runs.sandbox import UNCONFINED
-from ...runtime.publish.receipts import VersionScore
-from ..model import card_model, models, outcomes, wording
-from ..model.calls import money_line
-from ..model.questions import question_card
-from ..model.queue_panel import cases_line
-from ..model.review_data import CheckData
-from ..model.shown_diff import review
-from ..model.tool_calls import grouped, heading_of
+from hexdag_lab.core.base.safe_text import UNSAFE, safe, safe_line
+from hexdag_lab.core.base.word_diff import LONG_LINE, marked_lines
+from hexdag_lab.core.base.wording import dots_more, duration
+from hexdag_lab.core.evidence.finding import Reader
+from hexdag_lab.core.evidence.text import verdict_line
+from hexdag_lab.core.machine.explain.case_report import case_report, report_lines
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
+from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, handover, study_terms_in
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.sandbox import UNCONFINED
+from hexdag_lab.runtime.publish.receipts import VersionScore
+from hexdag_lab.views.model import card_model, models, outcomes, wording
+from hexdag_lab.views.model.calls import money_line
+from hexdag_lab.views.model.questions import question_card
+from hexdag_lab.views.model.queue_panel import cases_line
+from hexdag_lab.views.model.review_data import CheckData
+from hexdag_lab.views.model.shown_diff import review
+from hexdag_lab.views.model.tool_calls import grouped, heading_of
+
 from .terminal_calls import calls_card
 from .terminal_rows import marked_text
 

@@ -11,17 +11,17 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from ...core.base.safe_text import visible
-from ...core.base.word_diff import compare_words
-from ...core.base.wording import duration
-from ...core.machine.proposals.call_ballots import why_not_editable
-from ...core.machine.state import RunState
-from ...core.machine.steps.doubts import with_same_cause
-from ...core.proposals.proposal import Proposal
-from ...core.runs.question import WAS_DONE, Question
-from ...core.runs.steps import MAX_ARGUMENTS, call_text
-from ..model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
-from ..model.tool_data import ToolCallRow
+from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.base.word_diff import compare_words
+from hexdag_lab.core.base.wording import duration
+from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.doubts import with_same_cause
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.question import WAS_DONE, Question
+from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
+from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
+from hexdag_lab.views.model.tool_data import ToolCallRow
 
 MAX_ROWS = 8  #: with a vote each, they fit into 25 lines
 MAX_DIFFERING_ROWS = 3  #: which also have what was done

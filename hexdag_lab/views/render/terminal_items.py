@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from rich.cells import cell_len, set_cell_size
 
-from ..model.item_data import ItemColumn, ItemQuery, ItemTablePage, ItemTableRow
+from hexdag_lab.views.model.item_data import ItemColumn, ItemQuery, ItemTablePage, ItemTableRow
 
 MIN_WIDTH = 11  #: of a column with long texts; if that does not fit, fields are left out
 CHANGED_SHARE = 3  #: a column with two values and an arrow is as wide as this many others

@@ -8,16 +8,17 @@ from rich.cells import cell_len, chop_cells
 from rich.console import Console
 from rich.text import Text
 
-from ...core.base.safe_text import safe_line
-from ...core.base.word_diff import Stretch, excerpt
-from ...core.evidence.digits import rounded_as_printed
-from ...core.evidence.finding import MARKS
-from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
-from ...plain_files.reporting.first_answer import FirstAnswer
-from ...plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
-from ...plain_files.source.waves.marks import MarkedCells
-from ..model.review_data import ChangedLines
-from ..model.verdict_card import interval_picture
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.word_diff import Stretch, excerpt
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.finding import MARKS
+from hexdag_lab.plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
+from hexdag_lab.plain_files.reporting.first_answer import FirstAnswer
+from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells
+from hexdag_lab.views.model.review_data import ChangedLines
+from hexdag_lab.views.model.verdict_card import interval_picture
+
 from .terminal import rows_of
 from .terminal_rows import MIN_ROWS, marked_text, row_heading, row_table, whole_row_table
 

@@ -7,9 +7,17 @@ from collections.abc import Sequence
 from rich.cells import cell_len
 from rich.text import Text
 
-from ...core.base.word_diff import Stretch
-from ...core.evidence.row_changes import RowChanges
-from ...core.evidence.row_text import RowTexts, count_line, has_texts, limits_of, number_lines, room_for, rows_in_view
+from hexdag_lab.core.base.word_diff import Stretch
+from hexdag_lab.core.evidence.row_changes import RowChanges
+from hexdag_lab.core.evidence.row_text import (
+    RowTexts,
+    count_line,
+    has_texts,
+    limits_of,
+    number_lines,
+    room_for,
+    rows_in_view,
+)
 
 MIN_ROWS = 2  #: one mended and one broken, however full the screen is
 MIN_TEXT_LENGTH = 8

@@ -9,22 +9,23 @@ from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
-from ...core.base.safe_text import safe, safe_line
-from ...core.base.wording import span
-from ...core.evidence.digits import rounded
-from ...core.evidence.finding import checklist
-from ...core.machine.studies.control import describe_control
-from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.intervening import describe_flags, why_excluded
-from ...core.machine.studies.notes import latest_notes
-from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
-from ...core.runs.metrics import better
-from ...lab import Experiment, Study
-from ..model import wording
-from ..model.board import study_money
-from ..model.figures import best_figures, figures, gain_of, score_column
-from ..model.study_data import ExperimentFigures, MetricFigure
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.evidence.digits import rounded
+from hexdag_lab.core.evidence.finding import checklist
+from hexdag_lab.core.machine.studies.control import describe_control
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.machine.studies.intervening import describe_flags, why_excluded
+from hexdag_lab.core.machine.studies.notes import latest_notes
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
+from hexdag_lab.core.runs.metrics import better
+from hexdag_lab.lab import Experiment, Study
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.board import study_money
+from hexdag_lab.views.model.figures import best_figures, figures, gain_of, score_column
+from hexdag_lab.views.model.study_data import ExperimentFigures, MetricFigure
+
 from .terminal import diff
 
 LONGEST = 200  #: characters of a reason or an error in a list

@@ -7,17 +7,18 @@ from collections.abc import Iterator
 from rich.console import Console
 from rich.text import Text
 
-from ...core.base.wording import shortened
-from ...core.evidence.cost_text import trade_off
-from ...core.evidence.text import advice_on_price, cost_of_pass, score_line, validation_line, verdict_line
-from ...core.machine.explain import checklist
-from ...core.machine.explain.title import title_of
-from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now
-from ...core.proposals.proposal import Proposal
-from ...core.votes.ballot import Choice
-from ..model import card_model
-from ..model.shown_diff import review
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.evidence.cost_text import trade_off
+from hexdag_lab.core.evidence.text import advice_on_price, cost_of_pass, score_line, validation_line, verdict_line
+from hexdag_lab.core.machine.explain import checklist
+from hexdag_lab.core.machine.explain.title import title_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.views.model import card_model
+from hexdag_lab.views.model.shown_diff import review
+
 from .terminal import VERDICT_STYLES, print_diff, rows_of, say
 from .terminal_rows import row_heading, row_table
 

@@ -6,8 +6,17 @@ from base64 import b64encode
 from collections.abc import Iterable
 from html import escape
 
-from ...core.evidence.finding import MARKS
-from ..model.review_data import ChangedLines, FindingData, IntervalPicture, LineStretch, PassData, Tone, VerdictCardData
+from hexdag_lab.core.evidence.finding import MARKS
+from hexdag_lab.views.model.review_data import (
+    ChangedLines,
+    FindingData,
+    IntervalPicture,
+    LineStretch,
+    PassData,
+    Tone,
+    VerdictCardData,
+)
+
 from .prose import prose_html
 
 FRAME = "font:13px/1.45 system-ui,sans-serif;border:1px solid #8886;border-radius:8px;padding:8px 14px"

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from ...core.base.wording import first_lines
-from ...core.dag.diff import diff
-from ...core.machine.explain.pass_cost import versions_cost
-from ...core.machine.state import RunState
-from ..model import outcomes
-from ..model.page_data import VersionPair, VersionPicture
+from hexdag_lab.core.base.wording import first_lines
+from hexdag_lab.core.dag.diff import diff
+from hexdag_lab.core.machine.explain.pass_cost import versions_cost
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.views.model import outcomes
+from hexdag_lab.views.model.page_data import VersionPair, VersionPicture
+
 from . import pictures
 
 MOST_CHANGES = 200  #: lines; the diff of the code has the rest

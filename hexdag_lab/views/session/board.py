@@ -7,16 +7,17 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from ...core.base.errors import HexdagError
-from ...core.machine.state import RunState
-from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ...core.studies.terms import parent_of
-from ...lab import Experiment, Study
-from ..model import board
-from ..model.messages import BoardMessage, DoMessage, ToPage, ToServer
-from ..model.shown_diff import shown
-from ..model.study_data import ExperimentData, StudyHead
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.state import StudyState
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.lab import Experiment, Study
+from hexdag_lab.views.model import board
+from hexdag_lab.views.model.messages import BoardMessage, DoMessage, ToPage, ToServer
+from hexdag_lab.views.model.shown_diff import shown
+from hexdag_lab.views.model.study_data import ExperimentData, StudyHead
+
 from .updates import Gone, Updates, Work
 from .user_session import UserSession, outcome_of
 

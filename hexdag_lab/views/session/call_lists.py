@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...core.base.safe_text import safe
-from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import CallReceipt, CallReservation
-from ...runtime.publish.call_list import CallList, ModelCall, caller_of
-from ...runtime.publish.node_output import ANSWER, Log
-from ...runtime.publish.run_view import RunView, why_no_text
-from ..model import wording
-from ..model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, StreamedAnswer
-from ..model.calls import MAX_NAME, CallsAsked, call_page, call_text, excerpt_of
-from ..model.messages import ShownParts
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.runs.model_calls import CallReceipt, CallReservation
+from hexdag_lab.runtime.publish.call_list import CallList, ModelCall, caller_of
+from hexdag_lab.runtime.publish.node_output import ANSWER, Log
+from hexdag_lab.runtime.publish.run_view import RunView, why_no_text
+from hexdag_lab.views.model import wording
+from hexdag_lab.views.model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, StreamedAnswer
+from hexdag_lab.views.model.calls import MAX_NAME, CallsAsked, call_page, call_text, excerpt_of
+from hexdag_lab.views.model.messages import ShownParts
 
 RUN = "run"  #: the name of the list of all calls; the other is "node NAME"
 MAX_STREAMED = 3  #: answers that are shown while they come

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from ...core.base.wording import counted, dollars
-from ...core.machine import messages as ms
-from ...core.machine.case_tests.results import test_of, why_outdated
-from ...core.machine.explain.case_report import case_report, changes_queue
-from ...core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
-from ...core.machine.queues.table import queue_of
-from ...core.machine.state import RunState
-from ...core.machine.trials.trials import refusal_to_try
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
-from ..model.changed_actions import changed_actions
-from ..model.changed_items import ChangedItemLists
-from ..model.review_data import OfferData, TriedData
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.results import test_of, why_outdated
+from hexdag_lab.core.machine.explain.case_report import case_report, changes_queue
+from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.trials.trials import refusal_to_try
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.trial_actions import ended_trial, trial_action_changes, trial_change_lines
+from hexdag_lab.views.model.changed_actions import changed_actions
+from hexdag_lab.views.model.changed_items import ChangedItemLists
+from hexdag_lab.views.model.review_data import OfferData, TriedData
 
 MORE_CASES = 60
 MANY_CASES = 1000  #: done cases, above which a new one does not refresh the offer, since a draw reads all keys

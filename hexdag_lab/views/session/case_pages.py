@@ -6,19 +6,20 @@ from collections.abc import Iterable, Iterator
 from itertools import zip_longest
 from typing import Any, NamedTuple
 
-from ...core.base.errors import StoreUnavailable
-from ...core.base.safe_text import safe_line
-from ...core.machine.explain.dry_runs import dry_run_note
-from ...core.machine.queues.state import QueueState
-from ...core.machine.queues.table import queue_of
-from ...runtime.publish.cases import STATES, Case, CasePage
-from ...runtime.publish.item_cells import sorted_by
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.shown_cases import shows_text
-from ..model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
-from ..model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
-from ..model.item_table import PAGE, csv_name
-from ..model.messages import ShownParts
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.runtime.publish.cases import STATES, Case, CasePage
+from hexdag_lab.runtime.publish.item_cells import sorted_by
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.shown_cases import shows_text
+from hexdag_lab.views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
+from hexdag_lab.views.model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
+from hexdag_lab.views.model.item_table import PAGE, csv_name
+from hexdag_lab.views.model.messages import ShownParts
+
 from .item_pages import MAX_CSV, csv_text, export_remark
 
 FILTERS = {"flagged": "Flagged", "rated": "Rated", "fails_test": "Fails a test"}

@@ -7,25 +7,25 @@ from dataclasses import replace
 from operator import attrgetter
 from typing import get_args
 
-from ...core.base.errors import SchemaError
-from ...core.base.safe_text import safe, safe_line
-from ...core.evidence.case_summary import CasesSummary
-from ...core.machine.case_tests.results import summary_of
-from ...core.runs.action_diff import diff_actions
-from ...core.runs.case_runs import CaseRun, CaseSide
-from ...core.runs.ratings import Rating
-from ...runtime.publish.cases import Case
-from ...runtime.publish.conversations.conversation import RecordedConversation
-from ...runtime.publish.conversations.reader import ConversationReader
-from ...runtime.publish.item_cells import ABSENT
-from ...runtime.publish.item_changes import is_same
-from ...runtime.publish.run_view import RunView, case_view
-from ...runtime.publish.shown_cases import shown_results, shown_value
-from ...runtime.publish.tested_cases import tested_case
-from ..model.changed_actions import changed_action
-from ..model.conversation import ConversationPage
-from ..model.conversation_data import ComparedCaseData, ComparedStage, ConversationData
-from ..model.item_fields import changed_fields, opened_fields
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.case_tests.results import summary_of
+from hexdag_lab.core.runs.action_diff import diff_actions
+from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.item_cells import ABSENT
+from hexdag_lab.runtime.publish.item_changes import is_same
+from hexdag_lab.runtime.publish.run_view import RunView, case_view
+from hexdag_lab.runtime.publish.shown_cases import shown_results, shown_value
+from hexdag_lab.runtime.publish.tested_cases import tested_case
+from hexdag_lab.views.model.changed_actions import changed_action
+from hexdag_lab.views.model.conversation import ConversationPage
+from hexdag_lab.views.model.conversation_data import ComparedCaseData, ComparedStage, ConversationData
+from hexdag_lab.views.model.item_fields import changed_fields, opened_fields
 
 _content_of = attrgetter("role", "name", "text", "arguments", "result", "error")
 

@@ -5,25 +5,26 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.safe_text import safe
-from ...core.machine.case_tests.results import test_of
-from ...core.machine.steps.unmarked_tools import describe_unmarked
-from ...core.proposals.proposal import run_of
-from ...lab import Run
-from ...runtime.publish.case_passes import was_stage
-from ...runtime.publish.conversations.conversation import RecordedConversation
-from ...runtime.publish.conversations.reader import ConversationReader
-from ...runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
-from ...runtime.publish.item_values import state_in
-from ...runtime.publish.node_output import ANSWER
-from ...runtime.publish.run_view import RunView
-from ...worker.maps.outcomes import key_text
-from ..model.conversation import ConversationPage
-from ..model.conversation_data import ConversationAsked, ConversationData, RewindData, TurnData
-from ..model.messages import ConversationMessage, ConversationRequest, DecidedCallsRequest, ToPage
-from ..model.tool_calls import decided_calls
-from ..model.wording import NOT_SIGNED_IN
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.machine.case_tests.results import test_of
+from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.lab import Run
+from hexdag_lab.runtime.publish.case_passes import was_stage
+from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
+from hexdag_lab.runtime.publish.item_values import state_in
+from hexdag_lab.runtime.publish.node_output import ANSWER
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.views.model.conversation import ConversationPage
+from hexdag_lab.views.model.conversation_data import ConversationAsked, ConversationData, RewindData, TurnData
+from hexdag_lab.views.model.messages import ConversationMessage, ConversationRequest, DecidedCallsRequest, ToPage
+from hexdag_lab.views.model.tool_calls import decided_calls
+from hexdag_lab.views.model.wording import NOT_SIGNED_IN
+from hexdag_lab.worker.maps.outcomes import key_text
+
 from .call_lists import is_withheld
 from .compared_case import compare_case
 from .updates import Updates

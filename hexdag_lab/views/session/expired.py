@@ -6,12 +6,12 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ...core.base.errors import HexdagError
-from ...core.machine.proposals.renewal import renewable
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...lab import Lab
-from ...lab.run_index import GOING_ON, RunRow
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.proposals.renewal import renewable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.run_index import GOING_ON, RunRow
 
 MOST_RUNS = 5  #: resting runs that are read, the latest ones
 

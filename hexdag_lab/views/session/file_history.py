@@ -8,9 +8,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, cast
 
-from ...core.base.errors import HexdagError
-from ...file_changes.history.history import FileHistory
-from ..model.messages import HistoryRequest, ShownParts, ToPage, ToServer
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.views.model.messages import HistoryRequest, ShownParts, ToPage, ToServer
+
 from .followed_file import FollowedFile
 from .updates import REFRESH_INTERVAL, Updates
 

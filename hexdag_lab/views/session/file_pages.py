@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...file_changes.histories import file_histories
-from ...lab import Run
-from ...lab.lab import connection_of
-from ...lab.run_index import RunRow
-from ...lab.source_check import plan_of
-from ...runtime.journal.file_journal import read_index
-from ..model.file_data import FilePageData
-from ..model.file_page import open_proposals, study_rows
-from ..model.messages import ShownParts
-from ..model.page_data import ListedFile, ListedRun, RunsPage
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.file_changes.histories import file_histories
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.run_index import RunRow
+from hexdag_lab.lab.source_check import plan_of
+from hexdag_lab.runtime.journal.file_journal import read_index
+from hexdag_lab.views.model.file_data import FilePageData
+from hexdag_lab.views.model.file_page import open_proposals, study_rows
+from hexdag_lab.views.model.messages import ShownParts
+from hexdag_lab.views.model.page_data import ListedFile, ListedRun, RunsPage
+
 from .followed_file import FollowedFile
 from .user_session import UserSession
 

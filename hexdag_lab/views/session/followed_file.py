@@ -8,23 +8,23 @@ from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
-from ...core.studies.file_plan import FilePlan
-from ...file_changes.history.code import FileCode
-from ...file_changes.history.history import FileHistory
-from ...file_changes.history.reading import read_code
-from ...plain_files.source.cell_names import prompts_of
-from ...plain_files.source.waves.marks import MarkedCells
-from ...plain_files.source.waves.progress import running_position
-from ..model.cell_waves import cell_waves_data
-from ..model.file_data import CheckAnswer, FileHistoryData, FileVersionRow, FileWavesData, RestoredData
-from ..model.file_history import code_diff, version_rows
-from ..model.file_page import check_answer, present_cells
-from ..model.messages import DoneMessage, HistoryRequest
-from ..model.review_data import DiffData
-from ..model.wording import NOT_SIGNED_IN
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.plain_files.source.cell_names import prompts_of
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells
+from hexdag_lab.plain_files.source.waves.progress import running_position
+from hexdag_lab.views.model.cell_waves import cell_waves_data
+from hexdag_lab.views.model.file_data import CheckAnswer, FileHistoryData, FileVersionRow, FileWavesData, RestoredData
+from hexdag_lab.views.model.file_history import code_diff, version_rows
+from hexdag_lab.views.model.file_page import check_answer, present_cells
+from hexdag_lab.views.model.messages import DoneMessage, HistoryRequest
+from hexdag_lab.views.model.review_data import DiffData
+from hexdag_lab.views.model.wording import NOT_SIGNED_IN
 
 RELOAD = "If an editor has the old code open, reload it there before you save. JupyterLab does so by itself."
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
-from ...lab.proposal import ProposalHandle
-from ...lab.question import QuestionHandle
-from ..model.tool_calls import card_key
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.lab.proposal import ProposalHandle
+from hexdag_lab.lab.question import QuestionHandle
+from hexdag_lab.views.model.tool_calls import card_key
 
 
 def inbox_groups(inbox: Iterable[ProposalHandle | QuestionHandle]) -> dict[str, tuple[RunState, list[Proposal]]]:

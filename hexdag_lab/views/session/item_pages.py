@@ -7,14 +7,14 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Any
 
-from ...core.base.safe_text import safe_line
-from ...core.base.spreadsheet import write_csv
-from ...core.base.wording import counted
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.shown_items import ShownItems
-from ..model.item_data import ItemQuery, ItemsCsv
-from ..model.item_table import ItemTable
-from ..model.messages import ShownParts
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.spreadsheet import write_csv
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.shown_items import ShownItems
+from hexdag_lab.views.model.item_data import ItemQuery, ItemsCsv
+from hexdag_lab.views.model.item_table import ItemTable
+from hexdag_lab.views.model.messages import ShownParts
 
 MAX_CSV = 50_000_000  #: characters of a file that is sent to a page
 NO_TABLE: ShownParts = {"item_table": None, "opened_item": None, "items_csv": None}

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from ...core.base.safe_text import safe_line
-from ...core.machine.queues.table import graph_of
-from ...lab import Run
-from ...lab.lab import lab_of
-from ...runtime.publish.run_view import reader_of
-from ...runtime.publish.trial_reader import TrialReader
-from ..model.changed_items import ChangedItemLists
-from ..model.item_data import ItemQuery
-from ..model.messages import ShownParts
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine.queues.table import graph_of
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import lab_of
+from hexdag_lab.runtime.publish.run_view import reader_of
+from hexdag_lab.runtime.publish.trial_reader import TrialReader
+from hexdag_lab.views.model.changed_items import ChangedItemLists
+from hexdag_lab.views.model.item_data import ItemQuery
+from hexdag_lab.views.model.messages import ShownParts
+
 from .item_pages import NO_TABLE, checked_query
 from .proposal_card import ConversationPart
 from .run_parts import RunPart, no_such_node

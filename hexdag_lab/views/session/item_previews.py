@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.machine.queues.table import is_stage
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.shown_cases import shown_value
-from ...runtime.publish.shown_items import ShownItems
-from ..model.call_fields import field_data
-from ..model.tool_data import FieldData, InboxRow
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.shown_cases import shown_value
+from hexdag_lab.runtime.publish.shown_items import ShownItems
+from hexdag_lab.views.model.call_fields import field_data
+from hexdag_lab.views.model.tool_data import FieldData, InboxRow
 
 
 class ItemPreviews:

@@ -6,24 +6,24 @@ import time
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, Refused, StoreUnavailable, UnknownNode
-from ...core.dag.cells import CELLS, has_regions
-from ...core.dag.code.display.text_diff import TextDiff
-from ...core.machine.explain.dry_runs import DRY_RUN, marked
-from ...core.machine.state import RunState
-from ...core.runs.run import RunStatus
-from ...core.runs.worker import WorkerState
-from ...core.votes.agent import Role
-from ...lab import Lab, Run, SharedDraft
-from ...lab.run_index import GOING_ON, RunRow
-from ...runtime.publish.results_shown import Comparison
-from ..model import drafts, tables, tally
-from ..model.changed_actions import changed_actions
-from ..model.changed_items import ChangedItemLists
-from ..model.decision import calls_decision, decided, decision, expired, latest_of
-from ..model.evidence import evidence_data
-from ..model.node_panel import shown_as_data
-from ..model.page_data import (
+from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable, UnknownNode
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.code.display.text_diff import TextDiff
+from hexdag_lab.core.machine.explain.dry_runs import DRY_RUN, marked
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.lab import Lab, Run, SharedDraft
+from hexdag_lab.lab.run_index import GOING_ON, RunRow
+from hexdag_lab.runtime.publish.results_shown import Comparison
+from hexdag_lab.views.model import drafts, tables, tally
+from hexdag_lab.views.model.changed_actions import changed_actions
+from hexdag_lab.views.model.changed_items import ChangedItemLists
+from hexdag_lab.views.model.decision import calls_decision, decided, decision, expired, latest_of
+from hexdag_lab.views.model.evidence import evidence_data
+from hexdag_lab.views.model.node_panel import shown_as_data
+from hexdag_lab.views.model.page_data import (
     AgentsPage,
     DraftContent,
     DraftFailure,
@@ -33,13 +33,14 @@ from ..model.page_data import (
     RunsPage,
     WorkersPage,
 )
-from ..model.questions import asked
-from ..model.run_list import run_facts
-from ..model.run_panel import WORDS
-from ..model.shown_diff import between, shown
-from ..model.tool_trust import overruled_line, trust_table
-from ..render.svg import dag_svg
-from ..render.versions import side_by_side
+from hexdag_lab.views.model.questions import asked
+from hexdag_lab.views.model.run_list import run_facts
+from hexdag_lab.views.model.run_panel import WORDS
+from hexdag_lab.views.model.shown_diff import between, shown
+from hexdag_lab.views.model.tool_trust import overruled_line, trust_table
+from hexdag_lab.views.render.svg import dag_svg
+from hexdag_lab.views.render.versions import side_by_side
+
 from .card_trials import CardTrials
 from .expired import MOST_RUNS, Renewals
 from .inbox import inbox_groups

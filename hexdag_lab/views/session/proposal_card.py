@@ -6,12 +6,13 @@ import threading
 import time
 from contextlib import suppress
 
-from ...lab import Run
-from ..model.decision import calls_decision
-from ..model.messages import DoMessage, GoMessage, ShownParts
-from ..model.questions import asked
-from ..model.tool_calls import grouped
-from ..render.proposal import graph_svg
+from hexdag_lab.lab import Run
+from hexdag_lab.views.model.decision import calls_decision
+from hexdag_lab.views.model.messages import DoMessage, GoMessage, ShownParts
+from hexdag_lab.views.model.questions import asked
+from hexdag_lab.views.model.tool_calls import grouped
+from hexdag_lab.views.render.proposal import graph_svg
+
 from .conversations import Conversations
 from .item_previews import ItemPreviews
 from .review_pages import ReviewPages

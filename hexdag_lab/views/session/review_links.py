@@ -8,11 +8,12 @@ import weakref
 from collections.abc import MutableMapping
 from urllib.parse import urlencode
 
-from ...core.base.errors import HexdagError, NotAllowed, Refused
-from ...core.proposals.proposal import run_of
-from ...lab import Lab
-from ...lab.lab import connection_of
-from ...lab.reviewers import add_reviewer
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.lab.reviewers import add_reviewer
+
 from .dashboard_process import DashboardProcess
 
 _tokens: weakref.WeakKeyDictionary[Lab, MutableMapping[str, str]] = weakref.WeakKeyDictionary()

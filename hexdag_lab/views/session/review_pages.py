@@ -7,19 +7,20 @@ import time
 from collections.abc import Callable, Sequence
 from typing import cast
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.proposals.proposal import run_of
-from ...core.studies.terms import parent_of
-from ...file_changes.history.answers import answers_for
-from ...lab import Run
-from ...lab.lab import connection_of, study_ids
-from ...lab.run_index import RunRow
-from ..model.changed_rows import add_row_texts
-from ..model.messages import BoardRequest, ExperimentRequest, ToPage
-from ..model.parts import choices_data, hidden_columns
-from ..model.review import no_review, review_data
-from ..model.review_data import ReviewData
-from ..model.study_data import StudiesData
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.file_changes.history.answers import answers_for
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.lab import connection_of, study_ids
+from hexdag_lab.lab.run_index import RunRow
+from hexdag_lab.views.model.changed_rows import add_row_texts
+from hexdag_lab.views.model.messages import BoardRequest, ExperimentRequest, ToPage
+from hexdag_lab.views.model.parts import choices_data, hidden_columns
+from hexdag_lab.views.model.review import no_review, review_data
+from hexdag_lab.views.model.review_data import ReviewData
+from hexdag_lab.views.model.study_data import StudiesData
+
 from .board import BoardSession
 from .card_trials import CardTrials
 from .expired import Renewals

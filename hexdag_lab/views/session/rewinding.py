@@ -7,12 +7,12 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from ...core.base.errors import SchemaError
-from ...lab import Run
-from ...lab.run import rewind_as
-from ...lab.trial_plans import AS_RECORDED
-from ...runtime.publish.conversations.reader import ConversationReader
-from ..model.messages import DoRewind
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.lab import Run
+from hexdag_lab.lab.run import rewind_as
+from hexdag_lab.lab.trial_plans import AS_RECORDED
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.views.model.messages import DoRewind
 
 
 def rewind(run: Run, message: DoRewind, *, by: str, via: str) -> str:

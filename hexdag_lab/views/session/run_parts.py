@@ -8,14 +8,15 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any, cast
 
-from ...core.base.errors import HexdagError
-from ...core.machine.explain.dry_runs import dry_run_note
-from ...core.machine.state import RunState
-from ...core.runs.run import NodeState
-from ...lab import Lab, Run
-from ...lab.run import reopener
-from ..model.messages import DoMessage, GoMessage, ShownParts, ToServer
-from ..model.shown_diff import without_known
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.lab.run import reopener
+from hexdag_lab.views.model.messages import DoMessage, GoMessage, ShownParts, ToServer
+from hexdag_lab.views.model.shown_diff import without_known
+
 from .conversations import Conversations
 from .item_pages import checked_query
 from .lab_pages import LabPages

@@ -8,37 +8,38 @@ from collections.abc import Callable, Mapping
 from operator import is_
 from typing import Any
 
-from ...core.base.errors import HexdagError
-from ...core.base.persistent.overlay import Overlay
-from ...core.evidence.text import verdict_line
-from ...core.machine.explain.outdated import outdated
-from ...core.machine.explain.story import story
-from ...core.machine.queues.table import is_stage
-from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.runs.run import NodeRecord, NodeState
-from ...lab import Run
-from ...runtime.publish.receipts import VersionScores
-from ...runtime.publish.replay_notes import replay_notes
-from ...runtime.publish.run_view import RunView
-from ...runtime.publish.shown_items import has_steps
-from ..model import models, run_panel
-from ..model.calls import box_labels
-from ..model.changed_rows import add_row_texts
-from ..model.decision import calls_decision, decided, decision, expired
-from ..model.discussion import Thread
-from ..model.final_results import final_results
-from ..model.graph import Stream
-from ..model.item_data import ItemQuery
-from ..model.messages import LabelsMessage, ShownParts
-from ..model.node_panel import group_panel, node_panel
-from ..model.questions import asked
-from ..model.replay import Moment, Replay
-from ..model.run_panel import wave_progress
-from ..model.shown_diff import between
-from ..model.spans import Span, Spans
-from ..model.tool_calls import grouped
-from ..render import versions
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.evidence.text import verdict_line
+from hexdag_lab.core.machine.explain.outdated import outdated
+from hexdag_lab.core.machine.explain.story import story
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.lab import Run
+from hexdag_lab.runtime.publish.receipts import VersionScores
+from hexdag_lab.runtime.publish.replay_notes import replay_notes
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.shown_items import has_steps
+from hexdag_lab.views.model import models, run_panel
+from hexdag_lab.views.model.calls import box_labels
+from hexdag_lab.views.model.changed_rows import add_row_texts
+from hexdag_lab.views.model.decision import calls_decision, decided, decision, expired
+from hexdag_lab.views.model.discussion import Thread
+from hexdag_lab.views.model.final_results import final_results
+from hexdag_lab.views.model.graph import Stream
+from hexdag_lab.views.model.item_data import ItemQuery
+from hexdag_lab.views.model.messages import LabelsMessage, ShownParts
+from hexdag_lab.views.model.node_panel import group_panel, node_panel
+from hexdag_lab.views.model.questions import asked
+from hexdag_lab.views.model.replay import Moment, Replay
+from hexdag_lab.views.model.run_panel import wave_progress
+from hexdag_lab.views.model.shown_diff import between
+from hexdag_lab.views.model.spans import Span, Spans
+from hexdag_lab.views.model.tool_calls import grouped
+from hexdag_lab.views.render import versions
+
 from .call_lists import CallLists
 from .card_trials import CardTrials
 from .case_pages import CasePages

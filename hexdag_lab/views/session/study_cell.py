@@ -8,18 +8,19 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from ...core.base.errors import HexdagError
-from ...core.base.safe_text import safe_line
-from ...file_changes.history.pulls import write_version
-from ...lab import ProposalHandle, Run, Study
-from ...lab.kernel import current_shell
-from ...lab.lab import connection_of, lab_of
-from ...lab.run import run_holding
-from ...plain_files.cell_search import Search
-from ..model.messages import CellRequest, DoneMessage, ToPage, ToServer
-from ..model.study_cell import find_change, merged_edits, study_cell
-from ..model.study_data import SavedPicture, StudyCellData
-from ..render.model_errors import errors_html
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.file_changes.history.pulls import write_version
+from hexdag_lab.lab import ProposalHandle, Run, Study
+from hexdag_lab.lab.kernel import current_shell
+from hexdag_lab.lab.lab import connection_of, lab_of
+from hexdag_lab.lab.run import run_holding
+from hexdag_lab.plain_files.cell_search import Search
+from hexdag_lab.views.model.messages import CellRequest, DoneMessage, ToPage, ToServer
+from hexdag_lab.views.model.study_cell import find_change, merged_edits, study_cell
+from hexdag_lab.views.model.study_data import SavedPicture, StudyCellData
+from hexdag_lab.views.render.model_errors import errors_html
+
 from .board import BoardSession
 from .file_history import HistoryPart
 from .proposal_card import ProposalPart

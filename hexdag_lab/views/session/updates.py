@@ -9,9 +9,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
-from ...core.machine.state import RunState
-from ...runtime.publish.feed import Feed
-from ..model.messages import ToServer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.runtime.publish.feed import Feed
+from hexdag_lab.views.model.messages import ToServer
 
 DRAW_INTERVAL = 1 / 60  #: seconds between two updates of the graph
 SHORTEST_PAUSE = 0.002  #: seconds between two updates, so that other threads can run

@@ -8,32 +8,33 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...built_in_agents.listing import built_in_agent, built_in_names
-from ...core.base.encoding import composed
-from ...core.base.errors import DagError, HexdagError, Refused
-from ...core.base.frozen import FrozenDict
-from ...core.base.wording import first_lines
-from ...core.dag.changeset import Changeset
-from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.dag import Dag
-from ...core.machine.discussion.turns import repliers
-from ...core.proposals.corrections import typed_value
-from ...core.proposals.proposal import run_of
-from ...core.proposals.tool_call import unread_call
-from ...core.replica.conflicts import Resolution
-from ...core.studies.terms import parent_of
-from ...core.votes.agent import Role
-from ...core.votes.ballot import Choice, choice_of
-from ...lab import Lab, Run, SharedDraft, Study
-from ...lab.proposal import Voted
-from ...lab.queue import Queue
-from ...lab.run_index import GOING_ON
-from ..model import messages, tally
-from ..model.case_rating import edited_expect, kept_note
-from ..model.drafts import SETTLED, offered
-from ..model.questions import typed_result
-from ..model.tool_calls import has_objected, is_unreadable
-from ..model.wording import NOT_SIGNED_IN
+from hexdag_lab.built_in_agents.listing import built_in_agent, built_in_names
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import first_lines
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.discussion.turns import repliers
+from hexdag_lab.core.proposals.corrections import typed_value
+from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.proposals.tool_call import unread_call
+from hexdag_lab.core.replica.conflicts import Resolution
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.ballot import Choice, choice_of
+from hexdag_lab.lab import Lab, Run, SharedDraft, Study
+from hexdag_lab.lab.proposal import Voted
+from hexdag_lab.lab.queue import Queue
+from hexdag_lab.lab.run_index import GOING_ON
+from hexdag_lab.views.model import messages, tally
+from hexdag_lab.views.model.case_rating import edited_expect, kept_note
+from hexdag_lab.views.model.drafts import SETTLED, offered
+from hexdag_lab.views.model.questions import typed_result
+from hexdag_lab.views.model.tool_calls import has_objected, is_unreadable
+from hexdag_lab.views.model.wording import NOT_SIGNED_IN
+
 from .review_links import request_review
 from .rewinding import rewind
 

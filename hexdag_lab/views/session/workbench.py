@@ -13,14 +13,15 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple, Unpack, cast
 
-from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.machine.state import RunState
-from ...core.votes.signed import LIFETIME
-from ...lab import Lab, Run
-from ...lab.run import reopener
-from ...lab.run_index import GOING_ON, RunRow
-from ..model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
-from ..model.shown_diff import without_known
+from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.signed import LIFETIME
+from hexdag_lab.lab import Lab, Run
+from hexdag_lab.lab.run import reopener
+from hexdag_lab.lab.run_index import GOING_ON, RunRow
+from hexdag_lab.views.model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
+from hexdag_lab.views.model.shown_diff import without_known
+
 from .conversations import Conversations
 from .file_pages import FilePages
 from .item_pages import checked_query

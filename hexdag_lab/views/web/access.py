@@ -20,10 +20,10 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.encoding import composed
-from ...core.base.errors import SchemaError
-from ...text_files import read_text
-from ..session.user_session import Identity
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.text_files import read_text
+from hexdag_lab.views.session.user_session import Identity
 
 GUEST = "guest"  #: Panel's user name for a session without a login
 COOKIE = "hexdag-lab-"  #: begins the names of the cookies that stand for tokens

@@ -20,21 +20,21 @@ from typing import Any
 from tornado.http1connection import HTTP1Connection
 from tornado.web import RequestHandler, stream_request_body
 
-from ...core.base.errors import HexdagError, Refused, StoreUnavailable
-from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
-from ...core.machine.proposals.call_ballots import why_not_editable
-from ...core.machine.queues.case_offer import DEFAULT_CASES
-from ...core.machine.state import RunState
-from ...core.proposals.corrections import editable_arguments
-from ...core.votes.ballot import choice_of
-from ...lab import Lab, Queue
-from ...lab.proposal import BallotOptions, ProposalHandle, Voted
-from ...runtime.publish.cases import Case
-from ..model.decision import decision, expired
-from ..model.questions import question_card
-from ..model.tool_calls import is_person, shown_to, step_data
-from ..session.expired import Renewals
-from ..session.user_session import check_readable
+from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
+from hexdag_lab.core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
+from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
+from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.corrections import editable_arguments
+from hexdag_lab.core.votes.ballot import choice_of
+from hexdag_lab.lab import Lab, Queue
+from hexdag_lab.lab.proposal import BallotOptions, ProposalHandle, Voted
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.views.model.decision import decision, expired
+from hexdag_lab.views.model.questions import question_card
+from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
+from hexdag_lab.views.session.expired import Renewals
+from hexdag_lab.views.session.user_session import check_readable
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes

@@ -20,15 +20,16 @@ from panel.custom import AnyWidgetComponent
 from panel.io.resources import BASE_TEMPLATE, get_dist_path
 from tornado.ioloop import IOLoop
 
-from ...lab import Lab
-from ...lab.kernel import panel_serve_arguments
-from ..component import Component, on_loop, packed
-from ..model.messages import ToPage
-from ..render.module import bundle_text
-from ..session.review_links import served_with
-from ..session.updates import Bench
-from ..session.user_session import Identity
-from ..session.workbench import START, PageAddress, SendToPage, Workbench
+from hexdag_lab.lab import Lab
+from hexdag_lab.lab.kernel import panel_serve_arguments
+from hexdag_lab.views.component import Component, on_loop, packed
+from hexdag_lab.views.model.messages import ToPage
+from hexdag_lab.views.render.module import bundle_text
+from hexdag_lab.views.session.review_links import served_with
+from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.user_session import Identity
+from hexdag_lab.views.session.workbench import START, PageAddress, SendToPage, Workbench
+
 from . import api
 from .access import GUEST, Access, checked_options, is_local, tokens_for
 from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, passwords, request_of
@@ -186,7 +187,7 @@ def in_cell(lab: Lab, agent: str) -> Any:
         lab: The lab to show.
         agent: The notebook's owner, in whose name votes are cast.
     """
-    from ..notebook.widget import WorkbenchWidget
+    from hexdag_lab.views.notebook.widget import WorkbenchWidget
 
     return WorkbenchWidget(lab, Identity(agent, "notebook"))
 

@@ -17,7 +17,8 @@ from bokeh.document import Document
 from bokeh.models import CustomJS
 from tornado.httputil import HTTPHeaders, HTTPServerRequest
 
-from ..session.user_session import Identity
+from hexdag_lab.views.session.user_session import Identity
+
 from .access import COOKIE, Access, passwords_of
 
 #: replaces the entry in the browser's history, so that Back does not show the token either

@@ -11,11 +11,11 @@ from pathlib import PurePath
 from typing import Any
 from uuid import UUID
 
-from ...core.base.encoding import composed
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from ...core.base.wording import first_few
-from ..maps.source import source_of
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.worker.maps.source import source_of
 
 MAX_KEY = 300  #: characters
 MAX_EXACT_FLOAT = 2**53  #: from here on, different ids can be the same float

@@ -12,12 +12,13 @@ from numbers import Number
 from typing import Any
 from uuid import UUID
 
-from ...core.base.errors import SchemaError
-from ...core.base.wording import size
-from ...core.runs.cases import NewCase
-from ...core.runs.value import Kept
-from ..maps.identity import ID_LENGTH, UNSTABLE, ContentIds
-from ..results import stored, values
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.maps.identity import ID_LENGTH, UNSTABLE, ContentIds
+from hexdag_lab.worker.results import stored, values
+
 from .keys import keyed_cases
 
 MAX_CASE = 10_000_000  #: bytes of one case's value

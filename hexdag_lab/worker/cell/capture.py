@@ -12,13 +12,14 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
-from ...core.runs.attempt import Task
-from ...core.runs.value import Kept
-from ..context import Note, Say
-from ..process.open_figures import close
-from ..process.stdout_capture import Printed, Tee
-from ..process.timeout import Stopped
-from ..results import values
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.context import Note, Say
+from hexdag_lab.worker.process.open_figures import close
+from hexdag_lab.worker.process.stdout_capture import Printed, Tee
+from hexdag_lab.worker.process.timeout import Stopped
+from hexdag_lab.worker.results import values
+
 from . import figures
 from .recording import Recording, current
 

@@ -8,8 +8,9 @@ from types import ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ...import_hooks import on_import
-from ..process.open_figures import close, managers
+from hexdag_lab.import_hooks import on_import
+from hexdag_lab.worker.process.open_figures import close, managers
+
 from .recording import Recording, current
 
 _BASES = "matplotlib.backend_bases"

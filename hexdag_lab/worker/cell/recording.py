@@ -14,7 +14,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from ..process.stdout_capture import StreamText
+from hexdag_lab.worker.process.stdout_capture import StreamText
 
 MOST_TURNS, MOST_ORDERED = 500, 100_000  #: items and characters up to which stdout and stderr are kept in order
 MOST_DISPLAYS = 50

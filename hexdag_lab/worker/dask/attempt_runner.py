@@ -11,20 +11,21 @@ from functools import cache, partial
 from distributed import Reschedule, Worker
 from distributed.utils import sync
 
-from ...core.machine.messages import Failed, SlotKept
-from ...core.runs.attempt import AttemptId, Task
-from ...core.runs.surroundings import Surroundings
-from ...pickling import module_files
-from ...pickling.sent_modules import sent_modules
-from ...pickling.ship import is_async_code, modules_in
-from ..context import Say
-from ..execute import NOTHING, AttemptOutcome, Services
-from ..process.slots import POLL_INTERVAL, SlotClaim, function_of
-from ..process.withdrawal import Withdrawal
-from ..steps.tool import only_runs_nodes
-from ..surroundings.applied import prepare_sent
-from ..surroundings.attempt import execute_watched
-from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
+from hexdag_lab.core.machine.messages import Failed, SlotKept
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.sent_modules import sent_modules
+from hexdag_lab.pickling.ship import is_async_code, modules_in
+from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.process.slots import POLL_INTERVAL, SlotClaim, function_of
+from hexdag_lab.worker.process.withdrawal import Withdrawal
+from hexdag_lab.worker.steps.tool import only_runs_nodes
+from hexdag_lab.worker.surroundings.applied import prepare_sent
+from hexdag_lab.worker.surroundings.attempt import execute_watched
+from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
+
 from . import internals
 from .lab_worker import LabWorker, is_wanted, slots_of
 from .lending import Lending, run_mark
@@ -238,7 +239,7 @@ class AttemptRunner:
                 _process().leave(imports_files=self._imports_files)
 
     def _confined(self, task: Task, code: bytes, say: Say, surroundings: str) -> AttemptOutcome:
-        from ..sandbox.attempt import execute_confined  # most workers never need it
+        from hexdag_lab.worker.sandbox.attempt import execute_confined  # most workers never need it
 
         around = saved(self._folder, surroundings) if self._folder and surroundings.startswith(FILE_PREFIX) else None
         wanted = partial(is_wanted, self._worker, self._worker.get_current_task())

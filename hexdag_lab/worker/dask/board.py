@@ -13,8 +13,8 @@ from io import FileIO
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.runs.attempt import AttemptId
-from ...core.runs.run import Failure
+from hexdag_lab.core.runs.attempt import AttemptId
+from hexdag_lab.core.runs.run import Failure
 
 _SHARE, _KILLS, _BYTES = 0, 1, 8
 

@@ -22,8 +22,9 @@ from distributed import Nanny
 from distributed.core import rpc
 from distributed.security import Security
 
-from ...core.base.errors import PoolUnavailable
-from ...core.base.wording import counted
+from hexdag_lab.core.base.errors import PoolUnavailable
+from hexdag_lab.core.base.wording import counted
+
 from .lab_worker import LabWorker
 from .resources import offered
 

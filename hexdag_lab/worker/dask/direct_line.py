@@ -13,10 +13,10 @@ from collections import deque
 from contextlib import suppress
 from typing import NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...core.base.serial import dumps
-from ...core.machine.messages import CallsReported
-from ...core.runs.model_calls import Grants
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.runs.model_calls import Grants
 
 LENGTH = struct.Struct("!Q")  #: begins each message
 REPLY_TIMEOUT = 2.0  #: seconds after which a report takes the way through Dask

@@ -16,8 +16,9 @@ from typing import NamedTuple
 
 from distributed import Worker
 
-from ...core.base.codec import record
-from ...core.base.errors import StoreUnavailable
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.errors import StoreUnavailable
+
 from .lab_worker import is_wanted
 from .machine_cache import MachineCache
 

@@ -26,7 +26,7 @@ from distributed.comm.core import CommClosedError
 from distributed.diagnostics.plugin import SchedulerPlugin
 from tornado.ioloop import IOLoop
 
-from ..process.timeout import THREAD_NAME
+from hexdag_lab.worker.process.timeout import THREAD_NAME
 
 TRIED = ("2026.8.0", "2026.11.0")  #: releases of dask and distributed that have all parts
 

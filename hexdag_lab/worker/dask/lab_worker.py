@@ -15,8 +15,9 @@ from weakref import WeakKeyDictionary
 from distributed import Worker
 from distributed.core import Status
 
-from ..process.slots import Slots
-from ..process.thread_limits import ThreadLimits
+from hexdag_lab.worker.process.slots import Slots
+from hexdag_lab.worker.process.thread_limits import ThreadLimits
+
 from . import internals
 from .board import Board
 

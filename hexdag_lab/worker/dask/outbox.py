@@ -14,11 +14,11 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Any
 
-from ...core.base.serial import dumps
-from ...core.machine.messages import Started
-from ...core.runs.attempt import AttemptId
-from ..context import Note, Notes
-from ..failures import substitute
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.machine.messages import Started
+from hexdag_lab.core.runs.attempt import AttemptId
+from hexdag_lab.worker.context import Note, Notes
+from hexdag_lab.worker.failures import substitute
 
 BATCH_WINDOW = 0.005  #: seconds for which messages that are not urgent are collected
 RATE = 50_000.0  #: the rate limit: notes per second of one lab in one process

@@ -21,19 +21,20 @@ from distributed import Worker, WorkerPlugin, get_worker
 from distributed.system import MEMORY_LIMIT
 from distributed.utils import sync
 
-from ...blobs import FileBlobs
-from ...core.base.errors import HexdagError
-from ...core.base.serial import loads
-from ...core.dag.changeset import Changeset
-from ...core.dag.dag import Dag
-from ...core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, Suspended, Unbegun
-from ...core.runs.attempt import AttemptId, Task
-from ..execute import NOTHING, AttemptOutcome, Services
-from ..failures import failure_of
-from ..process.shared_loop import off_the_loop
-from ..results.recent import SHARE, Recent
-from ..safepoint import Answers, LeaderAnswer
-from ..versions import OVER, Versions, VersionWanted
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, Suspended, Unbegun
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.process.shared_loop import off_the_loop
+from hexdag_lab.worker.results.recent import SHARE, Recent
+from hexdag_lab.worker.safepoint import Answers, LeaderAnswer
+from hexdag_lab.worker.versions import OVER, Versions, VersionWanted
+
 from . import internals
 from .attempt_runner import AttemptRunner
 from .board import Trail

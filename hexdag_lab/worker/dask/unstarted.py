@@ -9,8 +9,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection, Hashable, Iterable
 
-from ...core.base.codec import record
-from ...core.runs.attempt import AttemptId
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.runs.attempt import AttemptId
 
 REMEMBERED = 20_000  #: attempts that must not start; most never arrive in this process, so the set needs a limit
 

@@ -24,8 +24,9 @@ from typing import Any, Self
 from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
-from ...core.runs.files import StampKind
-from ...model_calls.recorder import current_steps
+from hexdag_lab.core.runs.files import StampKind
+from hexdag_lab.model_calls.recorder import current_steps
+
 from .mentions import MOST_VALUES
 from .stamps import MOST_IN_TREE, fixed_part, is_below, signature_of, status
 

@@ -13,8 +13,8 @@ from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.code.own_code import package_of
-from ...core.dag.code.references import ReachedValue, is_own_code, names_in_code, reachable
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.references import ReachedValue, is_own_code, names_in_code, reachable
 
 MOST_VALUES = 20_000  #: that are looked at, for one function or one call
 LONGEST = 20_000  #: characters of a text that may have paths in it

@@ -19,9 +19,9 @@ from itertools import islice
 from stat import S_ISREG
 from typing import BinaryIO
 
-from ...core.base.field_types import encodable
-from ...core.base.wording import and_more
-from ...core.runs.files import PATTERNS, Files, Site, Stamp, StampKind
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.runs.files import PATTERNS, Files, Site, Stamp, StampKind
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree

@@ -14,9 +14,10 @@ from itertools import islice
 from stat import S_ISDIR, S_ISREG
 from typing import Any
 
-from ...core.runs.attempt import Task
-from ...core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
-from ...core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
+from hexdag_lab.core.runs.surroundings import RunNotice
+
 from .audit_hook import Accesses
 from .mentions import Mentions, mentions_of
 from .stamps import (

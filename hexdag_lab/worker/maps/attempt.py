@@ -13,26 +13,27 @@ from dataclasses import replace
 from itertools import count
 from typing import Any
 
-from ...core.base.errors import HexdagError, NoRetry, NotAllowed
-from ...core.runs.cases import CaseLeases
-from ...core.runs.items import MAX_DENIED, Each, ItemReport
-from ...core.runs.model_calls import MapReport
-from ...core.runs.run import is_final, retry_delay
-from ...core.runs.shards import ItemLease
-from ...core.runs.steps import EarlierSteps, StepGrant, is_keyed_scope
-from ...core.runs.surroundings import RunNotice
-from ...core.runs.value import Kept
-from ...model_calls.exchange import wait_async
-from ...model_calls.recorder import detached
-from ...pickling.ship import Loaded
-from ..calls import named_arguments
-from ..context import RunContext, Say
-from ..failures import ItemsFailed, failure_of
-from ..files.audit_hook import Accesses
-from ..results import stored, values
-from ..safepoint import Displaced, SafePoints
-from ..services import Services
-from ..steps.scope import StepScope, current_scope
+from hexdag_lab.core.base.errors import HexdagError, NoRetry, NotAllowed
+from hexdag_lab.core.runs.cases import CaseLeases
+from hexdag_lab.core.runs.items import MAX_DENIED, Each, ItemReport
+from hexdag_lab.core.runs.model_calls import MapReport
+from hexdag_lab.core.runs.run import is_final, retry_delay
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, is_keyed_scope
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls.exchange import wait_async
+from hexdag_lab.model_calls.recorder import detached
+from hexdag_lab.pickling.ship import Loaded
+from hexdag_lab.worker.calls import named_arguments
+from hexdag_lab.worker.context import RunContext, Say
+from hexdag_lab.worker.failures import ItemsFailed, failure_of
+from hexdag_lab.worker.files.audit_hook import Accesses
+from hexdag_lab.worker.results import stored, values
+from hexdag_lab.worker.safepoint import Displaced, SafePoints
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.scope import StepScope, current_scope
+
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .cpu_watch import CpuWatch
 from .former_rows import former_contents

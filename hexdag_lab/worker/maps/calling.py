@@ -11,23 +11,24 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import NoRetry, UnboundParameter
-from ...core.base.wording import listed
-from ...core.dag.wiring import no_item_parameter
-from ...core.runs.budget import OVER_BUDGET
-from ...core.runs.items import Each
-from ...core.runs.run import Failure, is_final
-from ...pickling.ship import Loaded, is_async
-from ...step_tickets import Activity
-from ..agent_node import Given
-from ..calls import call_callback, named_arguments, validated_input, validated_output, with_positional
-from ..context import RunContext
-from ..failures import failure_of
-from ..files.audit_hook import Accesses
-from ..process.timeout import RunningCall, call_with_timeout
-from ..services import Services
-from ..steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
-from ..steps.scope import StepScope
+from hexdag_lab.core.base.errors import NoRetry, UnboundParameter
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.wiring import no_item_parameter
+from hexdag_lab.core.runs.budget import OVER_BUDGET
+from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.run import Failure, is_final
+from hexdag_lab.pickling.ship import Loaded, is_async
+from hexdag_lab.step_tickets import Activity
+from hexdag_lab.worker.agent_node import Given
+from hexdag_lab.worker.calls import call_callback, named_arguments, validated_input, validated_output, with_positional
+from hexdag_lab.worker.context import RunContext
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.files.audit_hook import Accesses
+from hexdag_lab.worker.process.timeout import RunningCall, call_with_timeout
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
+from hexdag_lab.worker.steps.scope import StepScope
+
 from .identity import UNSTABLE
 from .outcomes import ItemOutcome, MapItem, key_text
 from .shared_objects import SharedObjects

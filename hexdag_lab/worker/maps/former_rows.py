@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
-from ...core.base.errors import HexdagError
-from ...core.runs.items import ItemIds, ItemRow
-from ...core.runs.value import Kept
-from ..results import stored
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.runs.items import ItemIds, ItemRow
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.results import stored
 
 
 def read_rows(batches: Iterable[Kept], fetch: stored.ReadBlob) -> Iterator[tuple[ItemRow, ItemIds | None]]:

@@ -14,8 +14,8 @@ from hashlib import sha256
 from types import FunctionType
 from typing import Any
 
-from ...core.dag.code.identity.content_digest import ContentDigest
-from ...core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.identity.content_digest import ContentDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
 
 ID_LENGTH = 32  #: hexadecimal digits
 UNSTABLE = "?"  #: begins the id of a value that is equal to no other

@@ -9,8 +9,9 @@ from collections import defaultdict
 from collections.abc import Collection, Container, Mapping
 from typing import NamedTuple
 
-from ...core.base.field_types import builtin
-from ...core.runs.steps import EarlierSteps, is_keyed_scope
+from hexdag_lab.core.base.field_types import builtin
+from hexdag_lab.core.runs.steps import EarlierSteps, is_keyed_scope
+
 from .identity import ContentIds
 from .outcomes import MapItem, scope_of_outcome
 from .source import ItemSource

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from ...core.runs.items import Each
-from ..results import stored
+from hexdag_lab.core.runs.items import Each
+from hexdag_lab.worker.results import stored
+
 from .former_rows import read_rows
 from .outcomes import ItemOutcome, MapItem, key_text
 

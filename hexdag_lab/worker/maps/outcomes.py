@@ -6,16 +6,16 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...core.base.codec import decode, encode
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief, builtin, encodable
-from ...core.base.wording import first_few, shortened
-from ...core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
-from ...core.runs.run import Failure
-from ...core.runs.value import Kept
-from ..failures import failure_of
-from ..results import values
-from ..results.value_text import unmasked_text, value_text
+from hexdag_lab.core.base.codec import decode, encode
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief, builtin, encodable
+from hexdag_lab.core.base.wording import first_few, shortened
+from hexdag_lab.core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results.value_text import unmasked_text, value_text
 
 MAX_LABEL = 120  #: characters that screens show of an item
 MAX_TEXT = 300  #: characters of its result, or of its error in the journal

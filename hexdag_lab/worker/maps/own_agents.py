@@ -7,11 +7,12 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any
 
-from ...core.runs.attempt import Task
-from ...core.runs.surroundings import RunNotice
-from ...pickling.ship import Loaded, is_async, load, traits_of
-from ..agent_node import Given
-from ..source import SourceText
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.pickling.ship import Loaded, is_async, load, traits_of
+from hexdag_lab.worker.agent_node import Given
+from hexdag_lab.worker.source import SourceText
+
 from .shared_objects import conversation_notice
 
 

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
-from ...core.runs.shards import MAX_ASKING
-from ...step_tickets import Activity, WaitReason
+from hexdag_lab.core.runs.shards import MAX_ASKING
+from hexdag_lab.step_tickets import Activity, WaitReason
 
 STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
 

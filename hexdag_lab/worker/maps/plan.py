@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import NamedTuple
 
-from ...core.runs.items import Each
-from ...core.runs.value import Kept
-from ..results import stored, values
+from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.results import stored, values
 
 
 class MapPlan(NamedTuple):

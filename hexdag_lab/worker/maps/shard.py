@@ -11,12 +11,13 @@ from functools import partial
 from itertools import count
 from typing import NoReturn
 
-from ...core.runs.cases import KILLS_WORKERS, CaseLeases
-from ...core.runs.model_calls import MapReport
-from ...core.runs.run import lacks_setup
-from ...core.runs.shards import MAX_LOSSES, ItemLease, ShardPlan, ShardReport
-from ...core.runs.steps import StepPlace
-from ..safepoint import Displaced
+from hexdag_lab.core.runs.cases import KILLS_WORKERS, CaseLeases
+from hexdag_lab.core.runs.model_calls import MapReport
+from hexdag_lab.core.runs.run import lacks_setup
+from hexdag_lab.core.runs.shards import MAX_LOSSES, ItemLease, ShardPlan, ShardReport
+from hexdag_lab.core.runs.steps import StepPlace
+from hexdag_lab.worker.safepoint import Displaced
+
 from .attempt import MapAttempt
 from .outcomes import ItemOutcome, MapItem
 from .plan import MapPlan

@@ -13,12 +13,12 @@ from contextlib import contextmanager, suppress
 from types import FunctionType
 from typing import Any
 
-from ...core.dag.code.identity.clients.libraries import keeps_conversation, library_of
-from ...core.dag.code.identity.clients.unpicklable import is_instance
-from ...core.dag.code.references import is_own_code
-from ...core.runs.surroundings import RunNotice
-from ...pickling.conversations import is_conversation, last_items
-from ...pickling.global_objects import ObjectPart, parts_of, tool_options, walk_globals
+from hexdag_lab.core.dag.code.identity.clients.libraries import keeps_conversation, library_of
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import is_instance
+from hexdag_lab.core.dag.code.references import is_own_code
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.pickling.conversations import is_conversation, last_items
+from hexdag_lab.pickling.global_objects import ObjectPart, parts_of, tool_options, walk_globals
 
 MAX_PARTS = 500  #: of one global
 FIRST_LOOKS = 16  #: after these, only every power of two is taken, so that a long map does not slow down

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import isnan
 from typing import Any, NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...core.base.wording import counted
-from ...core.runs.items import ItemChoice
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.runs.items import ItemChoice
+
 from .outcomes import key_text
 
 

@@ -14,7 +14,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
-from ...model_calls.recorder import detached
+from hexdag_lab.model_calls.recorder import detached
 
 T = TypeVar("T")
 _QueuedCall = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]

@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from functools import cache
 from typing import Any
 
-from ...pickling.ship import is_own
+from hexdag_lab.pickling.ship import is_own
 
 
 class ImportClock:

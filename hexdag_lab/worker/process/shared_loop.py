@@ -32,7 +32,8 @@ from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from weakref import WeakKeyDictionary, WeakSet
 
-from ...model_calls.recorder import detached
+from hexdag_lab.model_calls.recorder import detached
+
 from .seeded_states import set_aside_states
 from .stacks import frames_of, is_importing, is_taking_lock, starved, user_line
 

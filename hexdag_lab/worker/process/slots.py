@@ -16,8 +16,8 @@ from contextvars import Context
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from ...core.dag.node import DIGEST
-from ...core.runs.attempt import Task
+from hexdag_lab.core.dag.node import DIGEST
+from hexdag_lab.core.runs.attempt import Task
 
 MAX_SHARING = 64  #: attempts in one slot
 POLL_INTERVAL = 0.25  #: seconds between two checks whether an attempt should go on waiting for a slot

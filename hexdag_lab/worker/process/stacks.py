@@ -10,8 +10,8 @@ from itertools import pairwise
 from pathlib import Path
 from types import CodeType, FrameType
 
-from ...core.base.thread_frames import innermost_frames, stack_from
-from ...core.dag.code.own_code import is_library_file
+from hexdag_lab.core.base.thread_frames import innermost_frames, stack_from
+from hexdag_lab.core.dag.code.own_code import is_library_file
 
 _PACKAGE = str(Path(__file__).parents[2])
 _OF_WITH = ("__enter__", "__exit__", "__aenter__", "__aexit__")  #: an error in the first would leave a lock held

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
-from ...core.runs.attempt import Task
+from hexdag_lab.core.runs.attempt import Task
+
 from .timeout import GRACE, Stopped
 
 

@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from ...core.runs.attempt import Task
-from ...core.runs.cases import CaseRecord
-from ...step_tickets import Activity, WaitReason
-from ..process.withdrawal import Withdrawal
-from ..safepoint import Displaced
-from ..steps.scope import AttemptSteps, Suspend
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.step_tickets import Activity, WaitReason
+from hexdag_lab.worker.process.withdrawal import Withdrawal
+from hexdag_lab.worker.safepoint import Displaced
+from hexdag_lab.worker.steps.scope import AttemptSteps, Suspend
 
 
 class HeldCase:

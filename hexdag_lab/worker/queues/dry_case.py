@@ -7,28 +7,29 @@ from fractions import Fraction
 from functools import partial
 from typing import NamedTuple
 
-from ...core.base.errors import NotAllowed
-from ...core.base.frozen import FrozenDict
-from ...core.base.serial import dumps
-from ...core.base.wording import dollars, shortened
-from ...core.machine.case_tests.playback import Playback
-from ...core.machine.case_tests.state import ReplayPlan, StoredRun
-from ...core.machine.queues.archive import WholeCase, page_entry
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.attempt import Task
-from ...core.runs.case_runs import CaseRun
-from ...core.runs.cases import CaseRecord, StageEnd
-from ...core.runs.model_calls import FREE, CallGrant, CallIntent, CallSettings
-from ...core.runs.question import Question
-from ...core.runs.ratings import Rating
-from ...core.runs.run import Failure
-from ...core.runs.value import DATA_CODECS, Kept
-from ...pickling.ship import unpack
-from ..failures import failure_of
-from ..reporter.attempt_calls import LabLink
-from ..results import stored, values
-from ..services import Services
-from ..steps.stand_ins import GIVE_STAND_IN
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.base.wording import dollars, shortened
+from hexdag_lab.core.machine.case_tests.playback import Playback
+from hexdag_lab.core.machine.case_tests.state import ReplayPlan, StoredRun
+from hexdag_lab.core.machine.queues.archive import WholeCase, page_entry
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.case_runs import CaseRun
+from hexdag_lab.core.runs.cases import CaseRecord, StageEnd
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallSettings
+from hexdag_lab.core.runs.question import Question
+from hexdag_lab.core.runs.ratings import Rating
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.reporter.attempt_calls import LabLink
+from hexdag_lab.worker.results import stored, values
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.stand_ins import GIVE_STAND_IN
+
 from .finished import FinishedCase, calls_in, tools_in
 from .grading import GradingContext, grade
 from .stage import HAS_EFFECTS

@@ -8,19 +8,20 @@ from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
 
-from ...core.machine import events as ev
-from ...core.machine import messages as ms
-from ...core.machine.model_calls.evolve_calls import receipt_of
-from ...core.runs.attempt import Task
-from ...core.runs.cases import CaseLeases, WalkerReport
-from ...core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
-from ...core.runs.run import Failure
-from ...core.runs.steps import StepGrant, StepIntent, StepPlace, Wake
-from ..context import Note, Notes, Say
-from ..execute import AttemptOutcome
-from ..reporter.attempt_calls import LabLink
-from ..services import Services
-from ..steps.dry_guards import guarding
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.cases import CaseLeases, WalkerReport
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace, Wake
+from hexdag_lab.worker.context import Note, Notes, Say
+from hexdag_lab.worker.execute import AttemptOutcome
+from hexdag_lab.worker.reporter.attempt_calls import LabLink
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.dry_guards import guarding
+
 from .dry_case import NO_RECORDING, DryCase
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from ...core.runs.action_diff import diff_actions, is_prose, is_same_but_for_prose
-from ...core.runs.ratings import CaseCheck, Rating
+from hexdag_lab.core.runs.action_diff import diff_actions, is_prose, is_same_but_for_prose
+from hexdag_lab.core.runs.ratings import CaseCheck, Rating
+
 from .finished import CaseCall, FinishedCase, ReadValue
 
 _EMPTY: tuple[Any, ...] = (None, "", [], {})

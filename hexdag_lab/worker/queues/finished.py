@@ -6,13 +6,13 @@ import json
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ...core.machine.queues.archive import WholeCase
-from ...core.machine.steps.record import StepEntry
-from ...core.runs.action_diff import ActionCall, is_same_but_for_prose
-from ...core.runs.cases import StageResult
-from ...core.runs.value import Kept
-from ...pickling.ship import facts_in
-from ..steps.arguments import describe, digest_of
+from hexdag_lab.core.machine.queues.archive import WholeCase
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.action_diff import ActionCall, is_same_but_for_prose
+from hexdag_lab.core.runs.cases import StageResult
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.pickling.ship import facts_in
+from hexdag_lab.worker.steps.arguments import describe, digest_of
 
 ReadValue = Callable[[Kept], Any]
 

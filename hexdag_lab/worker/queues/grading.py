@@ -9,25 +9,26 @@ from copy import deepcopy
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...core.base.data_secrets import masked_data
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.field_types import encodable
-from ...core.base.frozen import FrozenDict
-from ...core.base.wording import shortened
-from ...core.runs.action_diff import strip_wording
-from ...core.runs.attempt import Task
-from ...core.runs.case_runs import CaseRun
-from ...core.runs.dry_run import DryRun
-from ...core.runs.model_calls import CallReport, CallSettings, Grants
-from ...core.runs.ratings import ACTIONS, CaseCheck, Rating
-from ...core.runs.steps import StepGrant, StepIntent
-from ...model_calls import tap
-from ..failures import message_of
-from ..process.timeout import RunningCall
-from ..reporter.attempt_calls import AttemptCalls, LabLink
-from ..steps.arguments import digest_of
-from ..steps.dry_guards import install_guards
-from ..steps.scope import AttemptSteps, StepScope
+from hexdag_lab.core.base.data_secrets import masked_data
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.action_diff import strip_wording
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.case_runs import CaseRun
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants
+from hexdag_lab.core.runs.ratings import ACTIONS, CaseCheck, Rating
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent
+from hexdag_lab.model_calls import tap
+from hexdag_lab.worker.failures import message_of
+from hexdag_lab.worker.process.timeout import RunningCall
+from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls, LabLink
+from hexdag_lab.worker.steps.arguments import digest_of
+from hexdag_lab.worker.steps.dry_guards import install_guards
+from hexdag_lab.worker.steps.scope import AttemptSteps, StepScope
+
 from .expectations import check_rating, why_idle, why_renamed
 from .finished import FinishedCase, ReadValue
 

@@ -12,28 +12,29 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any, NamedTuple
 
-from ...core.base.errors import SchemaError
-from ...core.dag.node import TEXT_PARAMS
-from ...core.dag.wiring import MANY
-from ...core.runs.attempt import StageTask
-from ...core.runs.cases import StageResult
-from ...core.runs.run import Failure, is_final, retry_delay
-from ...pickling.pickler import made_of
-from ..agent_node import Given
-from ..calls import call_condition_of_map, named_arguments
-from ..context import Note, RunContext, Say, Skip
-from ..execute import load_code, prepare_code, read_arguments
-from ..failures import failure_of
-from ..files.audit_hook import Accesses
-from ..maps.calling import ItemCaller, WaitClock, item_parameter, runs_on_loop
-from ..maps.identity import ContentIds
-from ..maps.outcomes import ItemOutcome, MapItem
-from ..maps.threads import Threads
-from ..process.stdout_capture import Output, printing
-from ..reporter.attempt_calls import AttemptCalls
-from ..results import stored, values
-from ..services import Services
-from ..steps.scope import InputIds, StepScope
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.node import TEXT_PARAMS
+from hexdag_lab.core.dag.wiring import MANY
+from hexdag_lab.core.runs.attempt import StageTask
+from hexdag_lab.core.runs.cases import StageResult
+from hexdag_lab.core.runs.run import Failure, is_final, retry_delay
+from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.worker.agent_node import Given
+from hexdag_lab.worker.calls import call_condition_of_map, named_arguments
+from hexdag_lab.worker.context import Note, RunContext, Say, Skip
+from hexdag_lab.worker.execute import load_code, prepare_code, read_arguments
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.files.audit_hook import Accesses
+from hexdag_lab.worker.maps.calling import ItemCaller, WaitClock, item_parameter, runs_on_loop
+from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.worker.maps.outcomes import ItemOutcome, MapItem
+from hexdag_lab.worker.maps.threads import Threads
+from hexdag_lab.worker.process.stdout_capture import Output, printing
+from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
+from hexdag_lab.worker.results import stored, values
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.scope import InputIds, StepScope
+
 from .case import CaseSteps, HeldCase
 
 HAS_EFFECTS = Failure("NotAllowed", "it has effects=True, so no test runs it; mark its actions with @hx.tool instead")

@@ -14,24 +14,25 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 
-from ...core.base.frozen import FrozenDict
-from ...core.machine import messages as ms
-from ...core.runs.attempt import Task
-from ...core.runs.cases import CaseLeases, StageEnd, WalkerReport
-from ...core.runs.run import Failure
-from ...core.runs.shards import MAX_ASKING, ItemLease
-from ...core.runs.steps import Wake
-from ...step_tickets import Activity, WaitReason
-from ..context import Say
-from ..execute import NOTHING, AttemptOutcome, call_in_time
-from ..failures import failure_of
-from ..maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
-from ..maps.threads import Threads
-from ..node_calls import calls_of, recording_loading, recording_steps
-from ..reporter.attempt_calls import AttemptCalls
-from ..safepoint import Displaced
-from ..services import Services
-from ..steps.scope import AttemptSteps, StepScope, Suspend
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.cases import CaseLeases, StageEnd, WalkerReport
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.shards import MAX_ASKING, ItemLease
+from hexdag_lab.core.runs.steps import Wake
+from hexdag_lab.step_tickets import Activity, WaitReason
+from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
+from hexdag_lab.worker.maps.threads import Threads
+from hexdag_lab.worker.node_calls import calls_of, recording_loading, recording_steps
+from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
+from hexdag_lab.worker.safepoint import Displaced
+from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.steps.scope import AttemptSteps, StepScope, Suspend
+
 from .case import HeldCase
 from .stage import LoadedStage
 

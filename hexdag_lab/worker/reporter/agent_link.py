@@ -9,13 +9,14 @@ from concurrent.futures import Future
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.runs.model_calls import CallGrant, CallIntent, CallText
-from ...core.runs.value import Kept
-from ...model_calls.exchange import wait_async
-from ...model_calls.listener import HeardCall
-from ...model_calls.recorder import current_recorder
-from ...model_calls.texts import CallTexts, encode_batch
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallText
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls.exchange import wait_async
+from hexdag_lab.model_calls.listener import HeardCall
+from hexdag_lab.model_calls.recorder import current_recorder
+from hexdag_lab.model_calls.texts import CallTexts, encode_batch
+
 from .attempt_calls import POLL_INTERVAL, CallScope
 
 _log = logging.getLogger(__name__)

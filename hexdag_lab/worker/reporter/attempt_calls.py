@@ -25,11 +25,11 @@ from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from uuid import uuid4
 
-from ...core.base.errors import HexdagError
-from ...core.base.field_types import encodable
-from ...core.base.secrets import masked_known
-from ...core.runs.cases import CaseLeases, WalkerReport
-from ...core.runs.model_calls import (
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.runs.cases import CaseLeases, WalkerReport
+from hexdag_lab.core.runs.model_calls import (
     CallGrant,
     CallIntent,
     CallReceipt,
@@ -40,19 +40,20 @@ from ...core.runs.model_calls import (
     MapReport,
     ModelRoute,
 )
-from ...core.runs.shards import ItemLease
-from ...core.runs.steps import NO_STEPS, StepPlace
-from ...core.runs.value import Kept
-from ...interpreter_settings import garbage
-from ...model_calls.exchange import waking_together
-from ...model_calls.failures import is_denied
-from ...model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
-from ...model_calls.receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
-from ...model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
-from ...model_calls.request import ModelRequest, schema_order
-from ...model_calls.response import ResponseReader
-from ...model_calls.texts import CallTexts, TextReader, TextWriter
-from ...step_tickets import Activity, Decision, StepTicket, Ticket
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.steps import NO_STEPS, StepPlace
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.interpreter_settings import garbage
+from hexdag_lab.model_calls.exchange import waking_together
+from hexdag_lab.model_calls.failures import is_denied
+from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
+from hexdag_lab.model_calls.receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
+from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
+from hexdag_lab.model_calls.request import ModelRequest, schema_order
+from hexdag_lab.model_calls.response import ResponseReader
+from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter
+from hexdag_lab.step_tickets import Activity, Decision, StepTicket, Ticket
+
 from .gathering import LINGER, MAX_LINGER, TOOL_CROWD, let_news_gather
 from .waits import AttemptWaits, StepNews, ToolEnded
 

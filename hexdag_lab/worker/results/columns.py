@@ -14,7 +14,7 @@ from decimal import Decimal
 from pickle import PickleBuffer
 from typing import Any
 
-from ...pickling.pickler import Pickler
+from hexdag_lab.pickling.pickler import Pickler
 
 LARGE = 64 * 1024  #: bytes; smaller buffers stay in the pickle
 _SCALARS = {str, bytes, int, float, bool, type(None), date, timedelta, Decimal}

@@ -7,8 +7,8 @@ from contextlib import suppress
 from reprlib import Repr
 from typing import Any
 
-from ...core.base.data_secrets import is_secret_field, masked_argv, masked_field
-from ...core.base.secrets import HIDDEN, secrets_among
+from hexdag_lab.core.base.data_secrets import is_secret_field, masked_argv, masked_field
+from hexdag_lab.core.base.secrets import HIDDEN, secrets_among
 
 MAX_SECRET = 4000  #: characters beyond a cut that are searched, so that it leaves no half of a secret
 

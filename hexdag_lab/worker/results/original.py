@@ -12,8 +12,9 @@ from math import inf
 from pickle import PickleBuffer
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from ...core.base.errors import SchemaError
-from ...core.runs.value import Kept
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.runs.value import Kept
+
 from . import values
 
 if TYPE_CHECKING:

@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
+from hexdag_lab.core.base.errors import SchemaError
+
 from .columns import LARGE
 from .memory import Bytes, bytes_of
 

@@ -22,8 +22,9 @@ from zoneinfo import ZoneInfo
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
-from ..scores.score import OrderedScore, Score
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.worker.scores.score import OrderedScore, Score
+
 from . import plain_pandas, plain_polars, plain_sparse
 from .plain_parts import NamedPart, NotPlain, Steps, checked, checked_zone, refusal, zones
 

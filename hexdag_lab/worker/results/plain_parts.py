@@ -9,8 +9,8 @@ from zoneinfo import available_timezones
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
 
 Steps = tuple[str | tuple[Any], ...]
 """The steps to a part of a value: the name of a `NamedPart`, or a key in a tuple of its own."""

@@ -17,12 +17,13 @@ from math import isfinite
 from numbers import Integral, Number
 from typing import Any, NamedTuple
 
-from ...core.base.field_types import DirectedNumber
-from ...core.base.safe_text import safe
-from ...core.base.wording import and_more, dots_more
-from ...core.runs.value import Kept
-from ..metrics import metrics_of
-from ..process.timeout import Stopped
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import and_more, dots_more
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.metrics import metrics_of
+from hexdag_lab.worker.process.timeout import Stopped
+
 from . import preview_tables
 from .masks import MaskedRepr, masked_by_name, masked_start
 from .preview_html import html_of

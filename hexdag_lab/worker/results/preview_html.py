@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from html import escape
 from typing import Any
 
-from ...core.base.safe_text import safe
-from ...core.base.wording import and_more
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import and_more
 
 
 def html_of(kind: str, text: str, data: Any) -> str:

@@ -7,7 +7,8 @@ from dataclasses import fields, is_dataclass
 from itertools import islice
 from typing import Any
 
-from ...core.base.wording import counted
+from hexdag_lab.core.base.wording import counted
+
 from .masks import MaskedRepr, masked_by_name, masked_start
 from .preview_tables import CELL, COLUMNS, TablePreview, cell_of, shortened
 

@@ -13,8 +13,9 @@ from itertools import islice
 from math import isfinite, prod
 from typing import Any, NamedTuple
 
-from ...core.base.field_types import DirectedNumber
-from ..process.timeout import Stopped
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.worker.process.timeout import Stopped
+
 from .masks import masked_by_name, masked_start
 
 ROWS, COLUMNS = 10, 30  #: the part of a table that is shown

@@ -12,8 +12,9 @@ from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ...core.runs.value import Kept
-from ..process.system_memory import Memory, control_groups
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.process.system_memory import Memory, control_groups
+
 from .original import Original
 
 SHARE = 1 / 8  #: of a worker's memory that they may take

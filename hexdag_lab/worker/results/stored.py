@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ...blobs import FileBlobs
-from ...core.runs.value import Kept
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.runs.value import Kept
+
 from . import values
 from .original import Handle, Original, original
 

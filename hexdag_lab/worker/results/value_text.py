@@ -6,8 +6,9 @@ import re
 from reprlib import Repr
 from typing import Any
 
-from ...core.base.field_types import brief, encodable
-from ...core.base.wording import shortened
+from hexdag_lab.core.base.field_types import brief, encodable
+from hexdag_lab.core.base.wording import shortened
+
 from .masks import MaskedRepr, masked_start
 
 MAX_PART = 300  #: characters of a text or an object inside a value

@@ -19,11 +19,12 @@ from typing import Any
 
 from pydantic_core import from_json
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import DirectedNumber
-from ...core.runs.value import Kept
-from ...pickling.pickler import Pickler, loads
-from ..process.open_figures import figures_closed
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.pickling.pickler import Pickler, loads
+from hexdag_lab.worker.process.open_figures import figures_closed
+
 from .columns import LARGE, BufferPickler
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal

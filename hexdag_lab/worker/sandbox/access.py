@@ -15,9 +15,10 @@ from importlib.util import spec_from_file_location
 from itertools import islice
 from pathlib import Path
 
-from ...core.runs.sandbox import Sandbox
-from ...new_interpreter import PACKAGE, is_installation
-from ..files.stamps import is_below
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.new_interpreter import PACKAGE, is_installation
+from hexdag_lab.worker.files.stamps import is_below
+
 from .landlock import LIST, READ, WRITE, WRITE_FILES, PathRule
 from .servers import PREFIX
 

@@ -18,32 +18,33 @@ from typing import Any
 
 from pydantic_core import from_json
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.safe_text import safe
-from ...core.dag.node import SOURCE
-from ...core.machine import messages as ms
-from ...core.runs.attempt import Input, Task
-from ...core.runs.early_stop import FirstFoldResult, FirstFoldRule
-from ...core.runs.experiment import Fingerprint
-from ...core.runs.files import NO_FILES, Files, Stamp
-from ...core.runs.run import Failure
-from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
-from ...core.runs.steps import EarlierSteps
-from ...core.runs.surroundings import Surroundings
-from ...core.runs.value import Kept
-from ...model_calls.broker.server import WITHHELD_KEY, Broker
-from ..context import CodeBlob, Say
-from ..execute import NOTHING, AttemptOutcome, Services
-from ..failures import MAX_MESSAGE, failure_of
-from ..files.stamps import working_directory
-from ..node_calls import calls_of
-from ..process.thread_limits import ALL
-from ..results import plain, stored, values
-from ..results.original import Original
-from ..scores.comparison import Values, compared
-from ..scores.measure import measured, with_reported
-from ..scores.row_gains import allow_for_failures, with_gains
-from ..surroundings import assigned, settings
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.dag.node import SOURCE
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.attempt import Input, Task
+from hexdag_lab.core.runs.early_stop import FirstFoldResult, FirstFoldRule
+from hexdag_lab.core.runs.experiment import Fingerprint
+from hexdag_lab.core.runs.files import NO_FILES, Files, Stamp
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
+from hexdag_lab.core.runs.steps import EarlierSteps
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls.broker.server import WITHHELD_KEY, Broker
+from hexdag_lab.worker.context import CodeBlob, Say
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.failures import MAX_MESSAGE, failure_of
+from hexdag_lab.worker.files.stamps import working_directory
+from hexdag_lab.worker.node_calls import calls_of
+from hexdag_lab.worker.process.thread_limits import ALL
+from hexdag_lab.worker.results import plain, stored, values
+from hexdag_lab.worker.results.original import Original
+from hexdag_lab.worker.scores.comparison import Values, compared
+from hexdag_lab.worker.scores.measure import measured, with_reported
+from hexdag_lab.worker.scores.row_gains import allow_for_failures, with_gains
+from hexdag_lab.worker.surroundings import assigned, settings
+
 from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
 from .denials import LoggedRequest, Restrictions, requests_in, written

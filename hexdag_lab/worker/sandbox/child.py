@@ -24,33 +24,34 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, NoReturn
 
-from ...core.base.errors import SchemaError
-from ...core.dag.dag import Dag
-from ...core.machine import messages as ms
-from ...core.runs.attempt import Task
-from ...core.runs.early_stop import StoppedAtFirstFold
-from ...core.runs.run import Failure
-from ...core.runs.sandbox import GB, MB, Confined, Sandbox
-from ...core.runs.value import Kept
-from ...model_calls import tap
-from ...model_calls.broker.client import BrokerClient
-from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.recorder import follow_threads
-from ...new_interpreter import PACKAGE
-from ...pickling import clients
-from ...pickling.ship import Loaded, RunCode, run_code, source_in
-from ..execute import Services, execute
-from ..failures import failure_of
-from ..process.import_clock import install_clock
-from ..process.thread_limits import ALL, ThreadLimits
-from ..results import plain, preview, values
-from ..results.original import Handle
-from ..scores.fingerprint import fingerprint_of
-from ..scores.measure import numbers_of
-from ..steps.tool import only_runs_nodes
-from ..surroundings.applied import AppliedSettings
-from ..surroundings.settings import WorkerSettings
-from ..unnamed_code import compile_without_files
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.early_stop import StoppedAtFirstFold
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.sandbox import GB, MB, Confined, Sandbox
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.broker.client import BrokerClient
+from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
+from hexdag_lab.model_calls.recorder import follow_threads
+from hexdag_lab.new_interpreter import PACKAGE
+from hexdag_lab.pickling import clients
+from hexdag_lab.pickling.ship import Loaded, RunCode, run_code, source_in
+from hexdag_lab.worker.execute import Services, execute
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.process.import_clock import install_clock
+from hexdag_lab.worker.process.thread_limits import ALL, ThreadLimits
+from hexdag_lab.worker.results import plain, preview, values
+from hexdag_lab.worker.results.original import Handle
+from hexdag_lab.worker.scores.fingerprint import fingerprint_of
+from hexdag_lab.worker.scores.measure import numbers_of
+from hexdag_lab.worker.steps.tool import only_runs_nodes
+from hexdag_lab.worker.surroundings.applied import AppliedSettings
+from hexdag_lab.worker.surroundings.settings import WorkerSettings
+from hexdag_lab.worker.unnamed_code import compile_without_files
+
 from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
 from .confine import confine_files

@@ -10,7 +10,8 @@ import sys
 from collections.abc import Iterable
 from functools import cache
 
-from ...new_interpreter import PACKAGE, command
+from hexdag_lab.new_interpreter import PACKAGE, command
+
 from . import landlock, seccomp
 from .landlock import PathRule
 from .libc import PR_SET_NO_NEW_PRIVS, call, prctl

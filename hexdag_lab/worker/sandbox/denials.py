@@ -16,8 +16,9 @@ from typing import NamedTuple
 
 from pydantic import TypeAdapter
 
-from ...core.runs.sandbox import Denial, Sandbox
-from ..files.stamps import is_below, is_ignored
+from hexdag_lab.core.runs.sandbox import Denial, Sandbox
+from hexdag_lab.worker.files.stamps import is_below, is_ignored
+
 from .access import Readable, lineage
 from .observer import MOST_REQUESTS, RequestKind
 from .private_folders import SHARED_FOLDER

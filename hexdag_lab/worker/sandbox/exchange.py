@@ -12,10 +12,11 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ...core.base.safe_text import safe
-from ...core.runs.attempt import Task
-from ..cell.recording import Recording
-from ..context import Note, Say
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.worker.cell.recording import Recording
+from hexdag_lab.worker.context import Note, Say
+
 from .job import CRASH, REQUESTS
 from .limits import MOST_PRINTED, MOST_RESULT, Limit
 from .servers import DESCRIPTORS, WarmServer, kill_group, remove_tree

@@ -9,13 +9,14 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.runs.attempt import Task
-from ...core.runs.settings import AssignedSetting
-from ...core.runs.value import Kept
-from ..results import stored
-from ..results.memory import Sealed, sealed_in
-from ..results.original import Original
-from ..results.recent import Recent
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.settings import AssignedSetting
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.worker.results import stored
+from hexdag_lab.worker.results.memory import Sealed, sealed_in
+from hexdag_lab.worker.results.original import Original
+from hexdag_lab.worker.results.recent import Recent
+
 from .access import Readable
 from .limits import default_memory
 

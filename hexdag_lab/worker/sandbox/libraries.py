@@ -25,8 +25,8 @@ from multiprocessing import connection
 from pathlib import Path
 from typing import Any
 
-from ...core.base.speedups import in_bulk
-from ...import_hooks import on_import
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.import_hooks import on_import
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
 

@@ -11,8 +11,8 @@ from typing import Literal
 
 import psutil
 
-from ...core.runs.sandbox import GB
-from ..process.system_memory import Memory, control_groups, group_members
+from hexdag_lab.core.runs.sandbox import GB
+from hexdag_lab.worker.process.system_memory import Memory, control_groups, group_members
 
 MOST_PROCESSES, MOST_THREADS = 64, 4096
 MOST_FILE, MOST_DISK, MOST_FILES = 2 * GB, 4 * GB, 100_000  #: bytes of one file and of all, and their number

@@ -21,10 +21,11 @@ from itertools import islice
 from types import FrameType
 from typing import Any, Literal
 
-from ...core.dag.code.own_code import is_library_file
-from ...new_interpreter import PACKAGE
-from ..files.audit_hook import package_of_frame
-from ..files.stamps import is_below, is_ignored
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.new_interpreter import PACKAGE
+from hexdag_lab.worker.files.audit_hook import package_of_frame
+from hexdag_lab.worker.files.stamps import is_below, is_ignored
+
 from .access import Readable
 from .stand_in import StandInFolder
 

@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
-from ...core.base.errors import StoreUnavailable
-from ...core.machine import messages as ms
+from hexdag_lab.core.base.errors import StoreUnavailable
+from hexdag_lab.core.machine import messages as ms
 
 PAUSE = 3.0  #: seconds before an attempt is made again
 POLL_INTERVAL = 0.1

@@ -15,8 +15,9 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from ...core.runs.sandbox import Sandbox
-from ..files.stamps import is_below
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.worker.files.stamps import is_below
+
 from .access import entries_below
 from .libc import call
 from .limits import MOST_FILES, default_memory

@@ -14,7 +14,8 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from traceback import walk_stack
 
-from ...core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.own_code import is_library_file
+
 from .access import Readable
 from .observer import RequestLog
 from .stand_in import StandInFolder

@@ -15,15 +15,16 @@ from typing import Annotated, Literal, NamedTuple
 
 from pydantic import Field, FiniteFloat
 
-from ...core.base.safe_text import safe
-from ...core.base.wording import size
-from ...core.dag.code.own_code import is_library_file
-from ...core.runs.early_stop import StopCause
-from ...core.runs.files import StampKind
-from ...core.runs.run import Failure
-from ...core.runs.sandbox import GB, Sandbox
-from ...new_interpreter import PACKAGE
-from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.runs.early_stop import StopCause
+from hexdag_lab.core.runs.files import StampKind
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.sandbox import GB, Sandbox
+from hexdag_lab.new_interpreter import PACKAGE
+from hexdag_lab.worker.failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
+
 from . import limits
 from .displays import Checked, SafeText
 from .exchange import Exchanged

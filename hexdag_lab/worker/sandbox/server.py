@@ -21,7 +21,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...new_interpreter import command
+from hexdag_lab.new_interpreter import command
+
 from . import child, libraries, private_folders, seccomp
 from .job import REQUESTS
 from .libc import PR_SET_CHILD_SUBREAPER, prctl

@@ -14,8 +14,9 @@ from contextlib import suppress
 from itertools import islice
 from stat import S_ISREG
 
-from ...core.runs.sandbox import MB
-from ..files.stamps import is_below, signature, status
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.worker.files.stamps import is_below, signature, status
+
 from .access import Readable, entries_below
 
 MOST_LINKS = 20_000  #: entries of one folder; a larger one stays a link, and cannot be written to

@@ -12,9 +12,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import LARGEST, Direction
-from ...core.runs.sandbox import MIN_DIFFERENCES, Measure
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import LARGEST, Direction
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES, Measure
+
 from .limits import ScoreLimits, limits_of_values, widest
 from .score import OrderedScore, Score
 

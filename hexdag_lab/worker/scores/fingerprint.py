@@ -15,7 +15,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.runs.experiment import Fingerprint
+from hexdag_lab.core.runs.experiment import Fingerprint
+
 from .score import Score
 
 MOST_NUMBERS = 50_000  #: of one array; a larger one is sampled

@@ -11,7 +11,8 @@ from math import lgamma, log
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.runs.sandbox import Measure
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .columns import Column, Floats
 from .score_rows import rows_digest
 

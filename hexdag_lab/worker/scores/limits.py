@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.field_types import Direction
+from hexdag_lab.core.base.field_types import Direction
 
 #: Only these count as limits. Perfect predictions may miss the limit, as with a loss that takes logits.
 USUAL_LIMITS = (-100.0, -1.0, 0.0, 1.0, 100.0)

@@ -19,14 +19,15 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from ...core.base.frozen import FrozenDict
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import and_more
-from ...core.runs.metrics import Direction
-from ...core.runs.sandbox import Measure
-from ..metrics import LONGEST_NAME, VALUE, as_number, metrics_of
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import and_more
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.worker.metrics import LONGEST_NAME, VALUE, as_number, metrics_of
+
 from .comparison import LARGEST_SCORE, Values, noise_of, scale_of
 from .score import OrderedScore, Score
 

@@ -9,9 +9,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import Direction
-from ...core.runs.sandbox import Measure
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import Direction
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .comparison import Values, compared
 from .measure import Numbers, measured
 from .score import Score

@@ -7,8 +7,9 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.field_types import Direction
-from ...core.runs.sandbox import Measure
+from hexdag_lab.core.base.field_types import Direction
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .comparison import Values
 from .score import Score
 

@@ -21,10 +21,11 @@ from typing import Any, get_args, overload
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import DirectedNumber, Direction, brief
-from ...core.runs.metrics import named_direction
-from ...core.runs.result_metrics import as_number
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import DirectedNumber, Direction, brief
+from hexdag_lab.core.runs.metrics import named_direction
+from hexdag_lab.core.runs.result_metrics import as_number
+
 from .limits import ScoreLimits, limits_of_metric, limits_of_values
 from .row_hashes import mixed
 from .row_marks import RowMarks, is_mean_of

@@ -13,9 +13,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from ...core.runs.result_metrics import as_number
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.runs.result_metrics import as_number
+
 from .row_hashes import MISSING, Hashes, mixed, row_hashes
 from .row_marks import RowMarks, cells_of, hashes_of_texts
 

@@ -19,12 +19,12 @@ from uuid import UUID
 
 from pydantic_core import to_jsonable_python
 
-from ...core.base.data_secrets import masked_data
-from ...core.base.field_types import encodable
-from ...core.base.secrets import HIDDEN
-from ...core.base.wording import shortened
-from ...core.dag.code.own_code import is_own, package_of
-from ...core.runs.steps import MAX_ARGUMENTS
+from hexdag_lab.core.base.data_secrets import masked_data
+from hexdag_lab.core.base.field_types import encodable
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.own_code import is_own, package_of
+from hexdag_lab.core.runs.steps import MAX_ARGUMENTS
 
 MAX_DEPTH = 50  #: of nested values; a deeper one probably contains itself
 MAX_CUT_VALUE = 1000  #: characters that are kept of each argument, if they are too long together

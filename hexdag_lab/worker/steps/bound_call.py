@@ -12,7 +12,8 @@ from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import SchemaError
+from hexdag_lab.core.base.errors import SchemaError
+
 from .arguments import Undescribable, describe, digest_of, is_injected
 from .injected import Injection
 

@@ -9,8 +9,9 @@ from collections.abc import Callable, Mapping, Sequence
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
-from ...core.base.secrets import HIDDEN
-from ...core.runs.correction import Correction
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.runs.correction import Correction
+
 from .bound_call import BoundCall
 
 _JSON_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", list: "array", dict: "object"}

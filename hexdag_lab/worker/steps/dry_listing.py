@@ -15,10 +15,11 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from ...core.runs.dry_run import DryRun
-from ...core.runs.steps import StepKind, StepOutcome, step_key
-from ...model_calls.exchange import wait
-from ..reporter.waits import ToolEnded
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.steps import StepKind, StepOutcome, step_key
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.worker.reporter.waits import ToolEnded
+
 from .arguments import digest_of
 from .scope import StepScope, current_scope
 

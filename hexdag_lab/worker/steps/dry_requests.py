@@ -14,11 +14,12 @@ from functools import partial, wraps
 from typing import Any
 from urllib.parse import urlsplit
 
-from ...core.base.errors import NotAllowed
-from ...import_hooks import on_import
-from ...model_calls.formats import format_of
-from ...model_calls.request import ModelRequest
-from ...model_calls.stacks.requests import as_bytes, buffer_request
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.import_hooks import on_import
+from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.request import ModelRequest
+from hexdag_lab.model_calls.stacks.requests import as_bytes, buffer_request
+
 from .bound_call import BoundCall
 from .dry_listing import HeldCall, dry_scope, is_dry_child, list_call, parent_allows, tell_parent
 

@@ -7,8 +7,9 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ...core.runs.steps import StepOutcome
-from ...model_calls.formats import format_of
+from hexdag_lab.core.runs.steps import StepOutcome
+from hexdag_lab.model_calls.formats import format_of
+
 from .outcomes import MAX_CAUSES, ToolEnding
 from .scope import StepScope
 from .sent_requests import MAIL, READING_METHODS, SentRequest

@@ -16,7 +16,7 @@ from collections import Counter, OrderedDict
 from functools import cache
 from typing import Any, NamedTuple
 
-from ...model_calls.recorder import current_steps
+from hexdag_lab.model_calls.recorder import current_steps
 
 MAX_REMEMBERED = 20_000
 MIN_ID_LENGTH = 6  #: characters, as of `uuid4().hex[:6]`

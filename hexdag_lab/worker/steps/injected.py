@@ -14,8 +14,9 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from ...core.base.wording import shortened
-from ...core.dag.code.own_code import is_own
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.own_code import is_own
+
 from .arguments import describe, digest_of, text_of
 from .fresh_values import FreshValues
 

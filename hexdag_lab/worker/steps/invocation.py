@@ -17,15 +17,16 @@ from types import FunctionType
 from typing import Any, TypeVar
 from weakref import WeakSet
 
-from ...core.base.errors import HexdagError, NotAllowed, SchemaError
-from ...core.runs.correction import Correction
-from ...core.runs.steps import StepGrant, StepKind, StepOutcome, StepPlace, call_text, step_key
-from ...model_calls.exchange import wait, wait_async
-from ...model_calls.recorder import in_scope
-from ...pickling.pickler import made_of
-from ...step_tickets import StepTicket
-from ..reporter.attempt_calls import CallScope
-from ..reporter.waits import ToolEnded
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, SchemaError
+from hexdag_lab.core.runs.correction import Correction
+from hexdag_lab.core.runs.steps import StepGrant, StepKind, StepOutcome, StepPlace, call_text, step_key
+from hexdag_lab.model_calls.exchange import wait, wait_async
+from hexdag_lab.model_calls.recorder import in_scope
+from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.worker.reporter.attempt_calls import CallScope
+from hexdag_lab.worker.reporter.waits import ToolEnded
+
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import corrected_result, editable_schemas, may_take_note

@@ -7,15 +7,15 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, SchemaError
-from ...core.base.wording import shortened
-from ...core.runs.steps import StepOutcome
-from ...core.runs.value import DATA_CODECS, Kept
-from ...model_calls.exchange import is_unreachable
-from ..error_secrets import secrets_near
-from ..failures import failure_of
-from ..results import values
-from ..results.value_text import value_text
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.steps import StepOutcome
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.model_calls.exchange import is_unreachable
+from hexdag_lab.worker.error_secrets import secrets_near
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results.value_text import value_text
 
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal

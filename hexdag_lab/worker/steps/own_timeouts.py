@@ -10,10 +10,11 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ...core.base.errors import NoRetry
-from ...model_calls.exchange import wait
-from ...step_tickets import StepTicket
-from ..reporter.attempt_calls import CallScope
+from hexdag_lab.core.base.errors import NoRetry
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.worker.reporter.attempt_calls import CallScope
+
 from .scope import StepScope, Suspend
 
 MIN_WAITED_SHARE = 0.1  #: of a pass; a shorter wait that is over is not blamed for a timeout

@@ -7,11 +7,12 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from ...core.base.errors import NotAllowed
-from ...core.base.secrets import secrets_among
-from ...core.runs.steps import StepKind, StepOutcome
-from ...step_tickets import StepTicket
-from ..reporter.attempt_calls import CallScope
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.runs.steps import StepKind, StepOutcome
+from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.worker.reporter.attempt_calls import CallScope
+
 from .arguments import text_of
 from .bound_call import BoundCall
 from .dry_listing import HeldCall, tell_parent

@@ -13,21 +13,22 @@ from functools import cached_property
 from typing import Any, NamedTuple, NoReturn
 from weakref import WeakKeyDictionary
 
-from ...core.base.errors import NoRetry, NotAllowed
-from ...core.base.safe_text import safe
-from ...core.base.secrets import secrets_among
-from ...core.runs.attempt import Task
-from ...core.runs.question import Ask, Question
-from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
-from ...core.runs.surroundings import RunNotice
-from ...model_calls.exchange import wait
-from ...model_calls.recorder import Recorder, current_steps, in_scope
-from ...pickling.pickler import Classes
-from ...step_tickets import Decision, StepTicket, new_id
-from ..process.withdrawal import Withdrawal
-from ..reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
-from ..reporter.waits import Abandoned
-from ..safepoint import Displaced
+from hexdag_lab.core.base.errors import NoRetry, NotAllowed
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.secrets import secrets_among
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.question import Ask, Question
+from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.model_calls.recorder import Recorder, current_steps, in_scope
+from hexdag_lab.pickling.pickler import Classes
+from hexdag_lab.step_tickets import Decision, StepTicket, new_id
+from hexdag_lab.worker.process.withdrawal import Withdrawal
+from hexdag_lab.worker.reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
+from hexdag_lab.worker.reporter.waits import Abandoned
+from hexdag_lab.worker.safepoint import Displaced
+
 from .fresh_values import FreshValues
 from .sent_requests import SentRequest
 from .stand_ins import StandInUse

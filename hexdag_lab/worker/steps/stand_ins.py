@@ -11,9 +11,10 @@ from itertools import islice
 from types import FunctionType, NoneType, SimpleNamespace, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from ...core.base.errors import NotAllowed
-from ...core.base.wording import listed
-from ...core.runs.run import Failure
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.runs.run import Failure
+
 from .arguments import Undescribable, describe, digest_of
 from .bound_call import BoundCall
 from .tool_code import closure_of, read_code

@@ -11,13 +11,14 @@ from functools import partial, wraps
 from types import FunctionType
 from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 
-from ...core.base.errors import NotAllowed, SchemaError
-from ...core.base.field_types import brief
-from ...core.dag.followers import followers
-from ...new_interpreter import INSIDE
-from ...pickling.clients import is_building
-from ...pickling.patched_tools import note_marked
-from ...pickling.ship import is_async
+from hexdag_lab.core.base.errors import NotAllowed, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.dag.followers import followers
+from hexdag_lab.new_interpreter import INSIDE
+from hexdag_lab.pickling.clients import is_building
+from hexdag_lab.pickling.patched_tools import note_marked
+from hexdag_lab.pickling.ship import is_async
+
 from .bound_call import SELF, TOOL_NAME, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .dry_guards import dry_attempts, install_guards, is_loading_dry_run
 from .dry_listing import is_dry_child

@@ -14,7 +14,8 @@ from contextvars import ContextVar
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from ...core.dag.code.own_code import is_library_file, is_own
+from hexdag_lab.core.dag.code.own_code import is_library_file, is_own
+
 from .arguments import Undescribable, describe, digest_of
 
 MAX_SETTINGS = 100  #: in a dict; a larger one holds data

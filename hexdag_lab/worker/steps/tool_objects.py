@@ -13,8 +13,9 @@ from inspect import Parameter
 from keyword import iskeyword
 from typing import Annotated, Any
 
-from ...core.base.errors import SchemaError
-from ...pickling.ship import is_async
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.pickling.ship import is_async
+
 from .bound_call import ADD_TEXT, AddText, ServerTool
 
 ToolFunction = Callable[..., Any]

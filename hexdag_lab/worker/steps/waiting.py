@@ -8,9 +8,10 @@ from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any
 
-from ..process.jobs import current_jobs
-from ..process.shared_loop import off_the_loop
-from ..process.task_cancels import watching_cancels
+from hexdag_lab.worker.process.jobs import current_jobs
+from hexdag_lab.worker.process.shared_loop import off_the_loop
+from hexdag_lab.worker.process.task_cancels import watching_cancels
+
 from .scope import Suspend, current_scope
 
 POLL_INTERVAL = 0.25  #: seconds; a thread that waits without end cannot be interrupted

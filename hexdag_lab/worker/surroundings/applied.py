@@ -13,17 +13,18 @@ from itertools import accumulate
 from types import ModuleType
 from typing import NamedTuple
 
-from ...core.runs.settings import AssignedSetting
-from ...core.runs.surroundings import RunNotice, lost_settings
-from ...import_hooks import after_imports
-from ...pickling import module_files
-from ...pickling.sent_modules import SentModules
-from ...pickling.settings import module_state
-from ...pickling.settings.call_state import snapshot_attributes, snapshot_call
-from ...pickling.settings.effects import CALLED, COMPUTED
-from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, backing_field, read, write
-from ...pickling.ship import unpack
-from .. import model_settings
+from hexdag_lab.core.runs.settings import AssignedSetting
+from hexdag_lab.core.runs.surroundings import RunNotice, lost_settings
+from hexdag_lab.import_hooks import after_imports
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.sent_modules import SentModules
+from hexdag_lab.pickling.settings import module_state
+from hexdag_lab.pickling.settings.call_state import snapshot_attributes, snapshot_call
+from hexdag_lab.pickling.settings.effects import CALLED, COMPUTED
+from hexdag_lab.pickling.settings.values import CONTAINERS, MISSING, attributes_of, backing_field, read, write
+from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.worker import model_settings
+
 from .notices import warn_user
 
 MAX_PUT_ASIDE = 2000  #: values of other runs that a worker keeps

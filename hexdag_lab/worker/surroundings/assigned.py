@@ -16,19 +16,19 @@ from hashlib import sha256
 from types import FunctionType, ModuleType
 from typing import Any
 
-from ...core.base.secrets import is_secret_name
-from ...core.dag.code.identity.full_digest import FullDigest
-from ...core.dag.code.identity.reading import Reading
-from ...core.dag.code.own_code import THIS
-from ...core.runs.settings import AssignedSetting, SettingPlace, without_secret
-from ...pickling.pickler import Pickler
-from ...pickling.settings.assignments import Assignments, SettingAssignment
-from ...pickling.settings.call_state import SETTER
-from ...pickling.settings.effects import CALLED, COMPUTED
-from ...pickling.settings.origins import is_cached_result
-from ...pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in, value_at
-from ...pickling.ship import own_modules, pack_value
-from .. import model_settings
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.own_code import THIS
+from hexdag_lab.core.runs.settings import AssignedSetting, SettingPlace, without_secret
+from hexdag_lab.pickling.pickler import Pickler
+from hexdag_lab.pickling.settings.assignments import Assignments, SettingAssignment
+from hexdag_lab.pickling.settings.call_state import SETTER
+from hexdag_lab.pickling.settings.effects import CALLED, COMPUTED
+from hexdag_lab.pickling.settings.origins import is_cached_result
+from hexdag_lab.pickling.settings.values import CONTAINERS, MISSING, attributes_of, is_plain, secrets_in, value_at
+from hexdag_lab.pickling.ship import own_modules, pack_value
+from hexdag_lab.worker import model_settings
 
 MAX_BYTES = 200_000  #: of one setting; a larger value is data, or a local model
 MAX_DEPTH = 3  #: of the objects in a setting that are compared by their fields

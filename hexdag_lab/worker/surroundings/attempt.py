@@ -11,20 +11,21 @@ from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.code.identity.content_digest import ContentDigest
-from ...core.dag.code.identity.definition_source import functions_in
-from ...core.dag.code.identity.reading import Reading, is_plain
-from ...core.dag.code.references import globals_of, module_of, own_variables
-from ...core.machine.messages import Failed, Message, Succeeded
-from ...core.runs.attempt import Task
-from ...core.runs.surroundings import RunNotice, Surroundings
-from ...pickling import module_files
-from ...pickling.ship import Loaded, RunCode, load, modules_in, run_code
-from ..context import Say
-from ..execute import AttemptOutcome, Services, execute
-from ..process.slots import CodeHabits
-from ..queues.dry_job import DryJob
-from ..queues.walker import walk
+from hexdag_lab.core.dag.code.identity.content_digest import ContentDigest
+from hexdag_lab.core.dag.code.identity.definition_source import functions_in
+from hexdag_lab.core.dag.code.identity.reading import Reading, is_plain
+from hexdag_lab.core.dag.code.references import globals_of, module_of, own_variables
+from hexdag_lab.core.machine.messages import Failed, Message, Succeeded
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.ship import Loaded, RunCode, load, modules_in, run_code
+from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.execute import AttemptOutcome, Services, execute
+from hexdag_lab.worker.process.slots import CodeHabits
+from hexdag_lab.worker.queues.dry_job import DryJob
+from hexdag_lab.worker.queues.walker import walk
+
 from .drift import searchable
 from .generators import DrawWatch, References
 from .notices import notices_to, warn_user

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import copy_context
 
-from ...core.dag.code.identity.clients.unpicklable import is_instance
-from ...core.dag.code.own_code import THIS
-from ...core.runs.surroundings import RunNotice
-from ...pickling.global_objects import ObjectPart, parts_of
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import is_instance
+from hexdag_lab.core.dag.code.own_code import THIS
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.pickling.global_objects import ObjectPart, parts_of
 
 MAX_PARTS = 500  #: of one variable
 MAX_DEPTH = 2  #: as in `overrides["lm"].model`

@@ -11,17 +11,18 @@ from difflib import unified_diff
 from hashlib import sha256
 from types import ModuleType
 
-from ...core.base.secrets import is_secret_name
-from ...core.dag.code.identity.clients.history import texts_of
-from ...core.dag.code.secrets import masked_code
-from ...core.runs.pinned import held_variables, is_only_secret
-from ...core.runs.settings import AssignedSetting, SettingPlace
-from ...core.runs.surroundings import Surroundings
-from ...pickling import module_files
-from ...pickling.module_files import ModuleFile
-from ...pickling.settings import module_state
-from ...pickling.settings.library_globals import is_library
-from ...pickling.settings.values import SCALARS, attributes_of
+from hexdag_lab.core.base.secrets import is_secret_name
+from hexdag_lab.core.dag.code.identity.clients.history import texts_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.runs.pinned import held_variables, is_only_secret
+from hexdag_lab.core.runs.settings import AssignedSetting, SettingPlace
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.module_files import ModuleFile
+from hexdag_lab.pickling.settings import module_state
+from hexdag_lab.pickling.settings.library_globals import is_library
+from hexdag_lab.pickling.settings.values import SCALARS, attributes_of
+
 from .assigned import shown_value
 
 ModuleSources = Mapping[str, ModuleFile]

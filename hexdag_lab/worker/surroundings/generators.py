@@ -16,14 +16,9 @@ from functools import cached_property, partial
 from types import FunctionType, ModuleType
 from typing import Any
 
-from ...core.dag.code.references import (
-    globals_of,
-    is_own_code,
-    names_in_code,
-    reachable,
-)
-from ...core.runs.surroundings import RunNotice
-from ..process.seeded_states import NUMPY, numpy_is_seeded
+from hexdag_lab.core.dag.code.references import globals_of, is_own_code, names_in_code, reachable
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.worker.process.seeded_states import NUMPY, numpy_is_seeded
 
 MOST_OBJECTS = 5000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data

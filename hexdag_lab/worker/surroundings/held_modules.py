@@ -9,7 +9,7 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import spec_from_file_location
 from types import CodeType, ModuleType
 
-from ...pickling import module_files
+from hexdag_lab.pickling import module_files
 
 
 class _TextLoader(SourceFileLoader):

@@ -10,17 +10,18 @@ from functools import partial
 from types import ModuleType
 from typing import NamedTuple
 
-from ...core.base.errors import HexdagError
-from ...core.base.wording import first_few
-from ...core.machine.messages import Failed, Started
-from ...core.runs.attempt import Task
-from ...core.runs.surroundings import MOST_NAMES, Surroundings
-from ...pickling import module_files
-from ...pickling.sent_modules import SentModules, sent_modules
-from ..context import Say
-from ..execute import NOTHING, AttemptOutcome
-from ..failures import failure_of
-from ..services import Services
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.machine.messages import Failed, Started
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.surroundings import MOST_NAMES, Surroundings
+from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.sent_modules import SentModules, sent_modules
+from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome
+from hexdag_lab.worker.failures import failure_of
+from hexdag_lab.worker.services import Services
+
 from . import drift
 from .applied import prepare_sent, snapshot
 from .attempt import execute_watched

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from ...core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.surroundings import RunNotice
 
 _say: ContextVar[Callable[[RunNotice], None] | None] = ContextVar("hexdag_lab_notices", default=None)
 

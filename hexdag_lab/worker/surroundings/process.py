@@ -19,10 +19,11 @@ from types import ModuleType
 
 import psutil
 
-from ...core.dag.code.own_code import package_of
-from ...core.runs.settings import AssignedSetting
-from ...core.runs.surroundings import RunNotice, Surroundings
-from ...pickling.ship import is_own
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.runs.settings import AssignedSetting
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
+from hexdag_lab.pickling.ship import is_own
+
 from . import assigned, settings
 from .applied import AppliedSettings
 from .held_modules import HeldModules, is_held

@@ -17,8 +17,8 @@ from typing import Any, Protocol
 
 import cloudpickle
 
-from ...import_hooks import after_import
-from .. import model_settings
+from hexdag_lab.import_hooks import after_import
+from hexdag_lab.worker import model_settings
 
 BACKEND = "agg"  #: of matplotlib on a worker, because a GUI needs the main thread
 _log = logging.getLogger(__name__)

@@ -28,7 +28,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Any, TypeAlias, TypeVar, overload
 
-from ..canon import DIGEST_SIZE, hash_of
+from hexdag_lab.core.base.canon import DIGEST_SIZE, hash_of
 
 V = TypeVar("V")
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from importlib.util import find_spec
 from pkgutil import get_importer
 from typing import TYPE_CHECKING
 
-from ...base.canon import digest
+from hexdag_lab.core.base.canon import digest
 
 if TYPE_CHECKING:
     from importlib.metadata import Distribution

@@ -9,7 +9,7 @@ from functools import lru_cache
 from itertools import accumulate
 from typing import Any
 
-from ...base.secrets import (
+from hexdag_lab.core.base.secrets import (
     HIDDEN,
     has_key_or_login,
     is_named_secret,
@@ -20,6 +20,7 @@ from ...base.secrets import (
     masked_text,
     may_have_secret,
 )
+
 from .syntax import lines_of, tree_or_none, written_defaults
 
 _MAX_DEPTH = 70  #: levels of containers that are searched

@@ -17,7 +17,7 @@ from itertools import groupby
 from types import CodeType
 from typing import Any, NamedTuple, cast
 
-from ...base.canon import canonical
+from hexdag_lab.core.base.canon import canonical
 
 ImportStatement = ast.Import | ast.ImportFrom
 Function = ast.FunctionDef | ast.AsyncFunctionDef

@@ -15,14 +15,15 @@ from math import isfinite
 from operator import itemgetter
 from typing import Any, Protocol
 
-from ...base.encoding import composed, text_of
-from ...base.errors import DagError, SchemaError
-from ...base.limits import MOST_DEPTH, check_file
-from ..code.identity.function_code import Code
-from ..code.signature.callback import Callback
-from ..code.source.definitions import SourceTable, sources_in
-from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
-from ..wiring import Wire
+from hexdag_lab.core.base.encoding import composed, text_of
+from hexdag_lab.core.base.errors import DagError, SchemaError
+from hexdag_lab.core.base.limits import MOST_DEPTH, check_file
+from hexdag_lab.core.dag.code.identity.function_code import Code
+from hexdag_lab.core.dag.code.signature.callback import Callback
+from hexdag_lab.core.dag.code.source.definitions import SourceTable, sources_in
+from hexdag_lab.core.dag.node import CALLBACKS, NOT_READ, NodeSpec, spec_of
+from hexdag_lab.core.dag.wiring import Wire
+
 from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
 from .untyped import Written, fitted, tagged
 

@@ -13,13 +13,13 @@ from functools import lru_cache
 from operator import attrgetter
 from typing import Any
 
-from ...base.codec import decode_data, encode_data, register
-from ...base.errors import DagError, SchemaError
-from ..code.identity.function_code import Code, Param
-from ..code.signature.callback import Callback
-from ..code.signature.models import Model, model_from_data, model_to_data
-from ..code.source.definitions import NodeSource, SourceTable, sources_in
-from ..node import CALLBACKS, DEFAULTS, NodeSpec
+from hexdag_lab.core.base.codec import decode_data, encode_data, register
+from hexdag_lab.core.base.errors import DagError, SchemaError
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
+from hexdag_lab.core.dag.code.signature.callback import Callback
+from hexdag_lab.core.dag.code.signature.models import Model, model_from_data, model_to_data
+from hexdag_lab.core.dag.code.source.definitions import NodeSource, SourceTable, sources_in
+from hexdag_lab.core.dag.node import CALLBACKS, DEFAULTS, NodeSpec
 
 PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",

@@ -18,11 +18,11 @@ from math import isfinite
 from types import FunctionType
 from typing import Any, Literal, get_args, get_origin, get_type_hints
 
-from ...base.errors import SchemaError
-from ...base.typed import OBJECT, Typed
-from ..code.references import cells_of
-from ..code.signature.annotations import UNKNOWN, bare, hints, is_open, members, shown
-from ..code.signature.params import as_given, is_value
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.typed import OBJECT, Typed
+from hexdag_lab.core.dag.code.references import cells_of
+from hexdag_lab.core.dag.code.signature.annotations import UNKNOWN, bare, hints, is_open, members, shown
+from hexdag_lab.core.dag.code.signature.params import as_given, is_value
 
 _NOTHING = frozenset({"", "~", "null", "Null", "NULL"})
 _BOOLS = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}

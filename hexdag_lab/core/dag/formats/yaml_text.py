@@ -17,7 +17,8 @@ from typing import Any
 
 import yaml
 
-from ...base.errors import SchemaError
+from hexdag_lab.core.base.errors import SchemaError
+
 from .untyped import FLOAT, Written, scalar
 
 MAX_DEPTH = 100  #: levels, of which a parameter's value may have 64

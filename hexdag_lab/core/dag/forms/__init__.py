@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from ..cells import CELLS, has_regions
-from ..dag import Dag
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.dag import Dag
+
 from .form import CodeForm
 from .node_form import NodeForm
 from .region_form import RegionForm

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Protocol
 
-from ..cells import Prompts
-from ..changeset import Changeset
-from ..dag import Dag
-from ..node import NodeSpec
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
 
 
 class CodeForm(Protocol):

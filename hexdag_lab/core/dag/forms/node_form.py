@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ...base.wording import listed
-from ..cells import Prompts
-from ..changeset import Changeset
-from ..code.proposed_text.changes import text_params
-from ..code.secrets import masked
-from ..code.source.literals import literal
-from ..code.source.text_nodes import full_source, is_text, own_data, own_params
-from ..dag import Dag
-from ..node import REPLACED, SOURCE, NodeSpec, part_of
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.proposed_text.changes import text_params
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.literals import literal
+from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text, own_data, own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import REPLACED, SOURCE, NodeSpec, part_of
+
 from .seeds import is_same_function
 from .texts import about_code, normalize_text
 

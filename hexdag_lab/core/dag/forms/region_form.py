@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ...base.wording import listed
-from ..cells import CELLS, Prompts, has_regions, place
-from ..changeset import Changeset
-from ..dag import Dag
-from ..node import NodeSpec
-from ..regions import changed_regions, edited_regions, files_of, regions_in, tidying_in, with_regions
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import CELLS, Prompts, has_regions, place
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.regions import changed_regions, edited_regions, files_of, regions_in, tidying_in, with_regions
+
 from .seeds import dump_without_seeds
 from .texts import about_code, normalize_text
 

@@ -12,11 +12,11 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...base.typed import Typed
-from ..cells import statements_of
-from ..code.source.text_nodes import is_text, own_data
-from ..code.syntax import Function, written_defaults
-from ..node import SOURCE, NodeSpec
+from hexdag_lab.core.base.typed import Typed
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_data
+from hexdag_lab.core.dag.code.syntax import Function, written_defaults
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
 
 _SEED = re.compile(
     r"(?i:(?:^|[_.-])(?:(?:random|pythonhash)?seed|random[_-]?state|rng|prngkey)(?:_?(?:\d+|all|everything|value))?)$"

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 
-from ...base.wording import listed
-from ..cells import statements_of
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import statements_of
 
 
 @lru_cache(maxsize=256)

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...base.errors import CycleError, DagError, DuplicateNode
-from ...base.persistent.merkle import MerkleMap
-from ...base.persistent.overlay import Overlay
-from ..node import NodeSpec
-from ..wiring import Wire, check_models, check_wires, gives, wire
+from hexdag_lab.core.base.errors import CycleError, DagError, DuplicateNode
+from hexdag_lab.core.base.persistent.merkle import MerkleMap
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.wiring import Wire, check_models, check_wires, gives, wire
+
 from .entry import Downs, Entry, NodePlace, unknown_node, with_down, without_downs
 from .levels import lower_levels, raise_levels, relevel
 from .waves import WaveMove

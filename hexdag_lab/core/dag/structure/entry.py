@@ -6,12 +6,12 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping, 
 from hashlib import sha256
 from typing import Any, NamedTuple, TypeAlias
 
-from ...base.encoding import composed
-from ...base.errors import UnknownNode
-from ...base.persistent.merkle import MerkleMap
-from ...base.persistent.overlay import Overlay
-from ..node import NodeSpec, name_of
-from ..wiring import MANY, Wire, needs_item_parameter
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import UnknownNode
+from hexdag_lab.core.base.persistent.merkle import MerkleMap
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.node import NodeSpec, name_of
+from hexdag_lab.core.dag.wiring import MANY, Wire, needs_item_parameter
 
 Edge = tuple[str, str]
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
 from typing import TypeVar
 
-from ...base.errors import CycleError
+from hexdag_lab.core.base.errors import CycleError
 
 T = TypeVar("T")
 Neighbours = Callable[[str], Iterable[str]]

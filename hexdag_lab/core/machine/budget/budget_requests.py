@@ -11,20 +11,21 @@ from collections.abc import Mapping
 from fractions import Fraction
 from math import ceil
 
-from ...base.frozen import FrozenDict
-from ...base.wording import dollars
-from ...dag.changeset import Changeset
-from ...proposals.proposal import Proposal, ProposalState
-from ...runs.budget import Budget
-from ...runs.estimate import Draws, Pace, draws_for, makespans, spread
-from ...runs.run import RunStatus
-from ..execution.cleanup import to_clean_up
-from ..execution.run_control import end_run, pause
-from ..model_calls.estimates import money_for_remaining_items
-from ..proposals.apply_proposal import MOVED, relieve
-from ..proposals.proposals import open_vote
-from ..state import RunState, declares_cost
-from ..step import Step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.execution.cleanup import to_clean_up
+from hexdag_lab.core.machine.execution.run_control import end_run, pause
+from hexdag_lab.core.machine.model_calls.estimates import money_for_remaining_items
+from hexdag_lab.core.machine.proposals.apply_proposal import MOVED, relieve
+from hexdag_lab.core.machine.proposals.proposals import open_vote
+from hexdag_lab.core.machine.state import RunState, declares_cost
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.estimate import Draws, Pace, draws_for, makespans, spread
+from hexdag_lab.core.runs.run import RunStatus
+
 from .case_costs import increase_for_queue, lacks_money_to_begin
 from .limits import counts_dollars, describe_amount, wanted
 

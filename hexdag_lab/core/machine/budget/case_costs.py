@@ -10,12 +10,12 @@ from dataclasses import replace
 from fractions import Fraction
 from itertools import chain, islice
 
-from ...runs.budget import Budget
-from ...runs.cases import CaseRecord, CaseState
-from ...runs.model_calls import FREE
-from ...runs.run import RunStatus
-from ..queues.table import graph_of, queue_of
-from ..state import RunState
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.run import RunStatus
 
 MAX_SAMPLE = 1000  #: archived cases that an estimate reads
 RECENT_CASES = 20  #: done ones, which tell what the next will cost

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.run import RunStatus
-from .. import events as ev
-from ..proposals.apply_proposal import end
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.proposals.apply_proposal import end
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import RunStatus
+
 from .budget_requests import ASKER
 from .limits import counts_dollars
 

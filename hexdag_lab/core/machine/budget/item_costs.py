@@ -6,10 +6,10 @@ import json
 from fractions import Fraction
 from functools import lru_cache
 
-from ...dag.node import NodeSpec
-from ...runs.run import NodeRecord, NodeState
-from ...runs.value import Kept
-from ..state import RunState
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.value import Kept
 
 
 def expected_cost(state: RunState, spec: NodeSpec) -> Fraction:

@@ -8,18 +8,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from fractions import Fraction
 
-from ...base.errors import Refused
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...base.wording import dollars
-from ...dag.node import NodeSpec
-from ...runs.budget import OVER_BUDGET, Budget
-from ...runs.cases import CaseRecord
-from ...runs.model_calls import FREE, CallGrant, CallIntent, CallReservation, CallSource
-from ...runs.run import Failure
-from ..model_calls.amounts import mean_cost
-from ..queues.table import queue_of
-from ..state import RunState
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.model_calls.amounts import mean_cost
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.budget import OVER_BUDGET, Budget
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReservation, CallSource
+from hexdag_lab.core.runs.run import Failure
 
 _NO_COSTS: Overlay[Fraction] = Overlay({})
 _FIX = "to allow more, call raise_budget(item=…) and then retry()"

@@ -8,12 +8,13 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from ...dag.node import NodeSpec
-from ...runs.budget import Budget
-from ...runs.run import SETTLED, NodeRecord
-from ..model_calls.estimates import money_for_refused
-from ..queues.table import is_stage
-from ..state import RunState, declares_cost
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.model_calls.estimates import money_for_refused
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState, declares_cost
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord
+
 from .case_costs import money_for_next_case, promised_to_cases
 from .item_costs import remaining_cost
 

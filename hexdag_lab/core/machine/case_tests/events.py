@@ -5,12 +5,13 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Literal
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ...runs.case_runs import CaseRole, CaseSide
-from ...runs.value import Kept
-from ...votes.signed import Proof
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.case_runs import CaseRole, CaseSide
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.signed import Proof
+
 from .state import StoredRun
 
 

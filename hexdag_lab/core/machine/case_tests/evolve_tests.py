@@ -6,10 +6,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from ...runs.attempt import FIRST_TEST_FENCE
-from ...runs.model_calls import FREE
-from ..proposals.evolve_proposals import signature_used
-from ..state import RunState
+from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt import FIRST_TEST_FENCE
+from hexdag_lab.core.runs.model_calls import FREE
+
 from . import events as ev
 from .results import paid_for_tests, why_outdated
 from .review import without_agents_votes

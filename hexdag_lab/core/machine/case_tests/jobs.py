@@ -5,28 +5,29 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...evidence.case_rule import MAX_RUNS, runs_needed
-from ...runs.attempt import Task
-from ...runs.case_runs import CaseRun, CaseSide
-from ...runs.cases import KILLS_WORKERS, WALKER
-from ...runs.dry_run import DryRun
-from ...runs.model_calls import FREE, CallSettings
-from ...runs.run import SETTLED, NodeRecord, NodeState
-from ...runs.shards import MAX_LOSSES
-from .. import effects as ef
-from .. import events as ev
-from ..execution.attempts import capable, task_of
-from ..proposals.apply_proposal import missing_votes
-from ..proposals.proposals import settle
-from ..queues.leases import ALONE_AFTER, concurrency_of
-from ..queues.state import Walker
-from ..queues.table import graph_of, queue_of
-from ..queues.walkers import walker_task
-from ..state import RunState
-from ..step import Step
-from ..steps.record import StepRecord
-from ..trials.record import WHOLE_PROPOSAL
-from ..trials.trials import state_if_applied
+from hexdag_lab.core.evidence.case_rule import MAX_RUNS, runs_needed
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.attempts import capable, task_of
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.proposals.proposals import settle
+from hexdag_lab.core.machine.queues.leases import ALONE_AFTER, concurrency_of
+from hexdag_lab.core.machine.queues.state import Walker
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.queues.walkers import walker_task
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.record import StepRecord
+from hexdag_lab.core.machine.trials.record import WHOLE_PROPOSAL
+from hexdag_lab.core.machine.trials.trials import state_if_applied
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide
+from hexdag_lab.core.runs.cases import KILLS_WORKERS, WALKER
+from hexdag_lab.core.runs.dry_run import DryRun
+from hexdag_lab.core.runs.model_calls import FREE, CallSettings
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.core.runs.shards import MAX_LOSSES
+
 from .money import money_left
 from .results import why_outdated
 from .state import PastCase, PastCaseTest, StoredRun

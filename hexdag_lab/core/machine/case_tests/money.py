@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from ...base.wording import dollars
-from ...votes.policies.people import opinion_of
-from ...votes.policy import Verdict
-from ..proposals.electorate import plain_electorate
-from ..state import RunState
+from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.machine.proposals.electorate import plain_electorate
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Verdict
+
 from .results import paid_for_tests
 from .state import PastCaseTest
 

@@ -6,15 +6,16 @@ import json
 from collections import defaultdict
 from dataclasses import replace
 
-from ...base.frozen import FrozenDict
-from ...runs.action_diff import is_same_but_for_prose
-from ...runs.cases import CaseRecord
-from ...runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource
-from ...runs.question import Question, same_question
-from ...runs.steps import StepEnd, StepGrant, StepIntent, StepPlace
-from ..model_calls.ledger import CallEntry
-from ..queues.archive import WholeCase
-from ..steps.record import PassProgress, ScopeRecord, StepEntry
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.queues.archive import WholeCase
+from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry
+from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource
+from hexdag_lab.core.runs.question import Question, same_question
+from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace
+
 from .state import ReplayPlan
 
 UNREADABLE = "a part of its recording was pruned, or cannot be read"

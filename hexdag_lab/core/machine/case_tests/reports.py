@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.frozen import FrozenDict
-from ...runs.cases import WALKER
-from ...runs.model_calls import FREE, CallGrant, CallIntent, CallReport, Grants, dollars
-from ...runs.worker import WorkerState
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..model_calls.amounts import amount_of
-from ..step import Step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls.amounts import amount_of
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.cases import WALKER
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReport, Grants, dollars
+from hexdag_lab.core.runs.worker import WorkerState
+
 from .jobs import end_job, end_test
 from .money import money_left
 from .state import CaseJob, PastCaseTest

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from ...evidence.case_summary import CasesSummary
-from ...runs.model_calls import FREE
-from ..queues.table import queue_of
-from ..state import RunState
-from ..steps.passes import short_digest
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.passes import short_digest
+from hexdag_lab.core.runs.model_calls import FREE
+
 from .state import PastCaseTest
 
 

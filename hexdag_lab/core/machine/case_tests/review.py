@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...evidence.case_summary import CasesSummary
-from ...proposals.proposal import Proposal, ProposalState, Request
-from ..state import RunState
+from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Request
+
 from .results import summary_of, test_of
 
 REVIEWER = "the test"

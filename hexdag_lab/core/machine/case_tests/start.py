@@ -7,18 +7,19 @@ from fractions import Fraction
 from hashlib import sha256
 from itertools import chain, islice
 
-from ...base.errors import Refused
-from ...evidence.case_rule import MAX_RUNS, tally_case
-from ...runs.case_runs import CaseRole
-from ...runs.cases import CaseRecord
-from ...runs.model_calls import FREE
-from .. import events as ev
-from .. import messages as ms
-from ..proposals import signatures
-from ..queues.table import queue_of
-from ..state import RunState
-from ..step import Step
-from ..trials.trials import refusal_to_try
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.case_rule import MAX_RUNS, tally_case
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.trials.trials import refusal_to_try
+from hexdag_lab.core.runs.case_runs import CaseRole
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import FREE
+
 from .jobs import end_job, stop_needless
 from .results import criteria_of, test_of, why_outdated
 from .state import PastCase, PastCaseTest

@@ -5,12 +5,12 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ...dag.changeset import Changeset
-from ...runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
-from ...runs.model_calls import FREE
-from ...runs.value import Kept
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.value import Kept
 
 
 @record

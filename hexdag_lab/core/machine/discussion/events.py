@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ...base.codec import record
-from ...proposals.turn import Occasion, TurnState
-from ...votes.signed import Proof
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.proposals.turn import Occasion, TurnState
+from hexdag_lab.core.votes.signed import Proof
 
 
 @record

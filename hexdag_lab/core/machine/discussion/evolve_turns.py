@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...proposals.turn import AgentFailure, AgentTurn
-from ..case_tests.review import requests_for
-from ..state import RunState
+from hexdag_lab.core.machine.case_tests.review import requests_for
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
+
 from .events import TurnBegan, TurnEnded
 
 

@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...base.errors import NotAllowed, Refused
-from ...base.speedups import last_answer
-from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, AgentTurn
-from ...runs.run import NodeState
-from ...votes.agent import Role, Seat
-from ...votes.ballot import Choice
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..case_tests.review import requests_for
-from ..proposals import signatures
-from ..proposals.apply_proposal import end, missing_votes
-from ..proposals.proposals import at_rest
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.case_tests.review import requests_for
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.proposals.apply_proposal import end, missing_votes
+from hexdag_lab.core.machine.proposals.proposals import at_rest
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, AgentTurn
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import Choice
 
 _ACCEPTED = (ProposalState.APPROVED, ProposalState.APPLIED)
 

@@ -11,13 +11,14 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TypeVar
 
-from ...dag.structure.levels import reached
-from ...runs.run import SETTLED, Failure, NodeRecord, NodeState, is_final, retry_delay
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
-from ..steps.stuck_retries import replays_before_answer, should_ask_again
+from hexdag_lab.core.dag.structure.levels import reached
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.stuck_retries import replays_before_answer, should_ask_again
+from hexdag_lab.core.runs.run import SETTLED, Failure, NodeRecord, NodeState, is_final, retry_delay
+
 from .readiness import counted_below, lacks
 
 FAULTS = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED})  #: states that block the downstreams

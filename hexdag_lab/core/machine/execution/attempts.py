@@ -10,31 +10,32 @@ from collections.abc import Iterable
 from hashlib import sha256
 from typing import Any, NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.speedups import last_answer
-from ...dag.dag import Entry
-from ...dag.keys import item_key, reusable
-from ...dag.node import NodeSpec
-from ...proposals.proposal import ProposalState
-from ...runs.attempt import Input, Task, content_of
-from ...runs.items import Each
-from ...runs.model_calls import DEFAULT_MODELS, CallSettings
-from ...runs.region import Reach, regions_of
-from ...runs.run import NodeRecord, NodeState, RunStatus
-from ...runs.shards import SHARD_FENCES, ShardRole
-from ...runs.value import Kept
-from ...votes.agent import EXECUTOR
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..budget.limits import Purse, purse
-from ..questions.questions import answered, ask, resume
-from ..queues.table import is_source, is_stage
-from ..reuse.cache_inputs import first_key, given
-from ..reuse.reuse import index, index_replaced, to_look_up
-from ..state import RunState, Version
-from ..step import Step
-from ..steps.earlier import earlier_steps
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.dag import Entry
+from hexdag_lab.core.dag.keys import item_key, reusable
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.limits import Purse, purse
+from hexdag_lab.core.machine.questions.questions import answered, ask, resume
+from hexdag_lab.core.machine.queues.table import is_source, is_stage
+from hexdag_lab.core.machine.reuse.cache_inputs import first_key, given
+from hexdag_lab.core.machine.reuse.reuse import index, index_replaced, to_look_up
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.earlier import earlier_steps
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.attempt import Input, Task, content_of
+from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
+from hexdag_lab.core.runs.region import Reach, regions_of
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.runs.shards import SHARD_FENCES, ShardRole
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import EXECUTOR
+
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
 from .concurrency import MAIN, CandidateQueue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview

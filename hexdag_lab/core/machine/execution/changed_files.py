@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from ...base.frozen import FrozenDict
-from ...runs.run import NodeState
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import NodeState
 
 
 def new_marks(state: RunState, m: ms.MarkFiles) -> FrozenDict[str]:

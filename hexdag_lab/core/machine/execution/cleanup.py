@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ...base.frozen import FrozenDict
-from ...dag.changeset import Changeset
-from ...dag.dag import Dag
-from ...runs.run import SETTLED, NodeState, RunStatus
-from .. import events as ev
-from ..state import Ending, RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import Ending, RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
+
 from .concurrency import counted_in, queued
 from .readiness import recounted, with_downs
 

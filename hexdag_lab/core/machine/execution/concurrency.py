@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.heap import Heap, HeapItem, pop, push
-from ...dag.node import NodeSpec
-from ...runs.estimate import kind_of
-from ..state import Lane, RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.heap import Heap, HeapItem, pop, push
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import Lane, RunState
+from hexdag_lab.core.runs.estimate import kind_of
 
 MAIN = ""  #: the frontier, as a lane without a limit
 

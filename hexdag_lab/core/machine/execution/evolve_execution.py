@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
-from ...runs.shards import ShardTable
-from ...runs.value import Kept
-from .. import events as ev
-from .. import messages as ms
-from ..state import Moving, RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import Moving, RunState
+from hexdag_lab.core.runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.runs.shards import ShardTable
+from hexdag_lab.core.runs.value import Kept
+
 from .concurrency import queued
 from .readiness import recounted, with_downs
 

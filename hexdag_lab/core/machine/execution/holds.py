@@ -12,12 +12,13 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any, get_args
 
-from ...base.speedups import last_answer
-from ...proposals.proposal import Proposal, ProposalState
-from ...runs.run import NodeState
-from ...votes.agent import Seat
-from .. import events as ev
-from ..state import AgentHold, RunState
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import AgentHold, RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.votes.agent import Seat
+
 from .concurrency import queued
 
 #: the events that agents see, and that are about a node

@@ -5,10 +5,11 @@ from __future__ import annotations
 from math import ceil
 from typing import NamedTuple
 
-from ...dag.node import NodeSpec
-from ...runs.run import RunStatus
-from ...runs.shards import MAX_ASKING, ShardTable
-from ..state import RunState
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.shards import MAX_ASKING, ShardTable
+
 from .maps import allowed_items, has_wrong_key
 
 JOIN_SECONDS = 1.0  #: for which a share of the items is kept for a shard that the pool has yet to start

@@ -6,11 +6,11 @@ for the claim that it is about.
 
 from __future__ import annotations
 
-from ...runs.run import Claim
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import Claim
 
 
 def to_claim(state: RunState, name: str) -> tuple[bool, str]:

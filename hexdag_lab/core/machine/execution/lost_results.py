@@ -5,11 +5,11 @@ Such a result is computed again when a node needs it, or when a person asks for 
 
 from __future__ import annotations
 
-from ...runs.run import SETTLED, NodeRecord, NodeState
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 
 WHY = "its result was lost with its workers"
 

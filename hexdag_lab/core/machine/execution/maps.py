@@ -6,14 +6,15 @@ like any other, and the next attempt goes on with the remaining items. After a w
 
 from __future__ import annotations
 
-from ...runs.items import FIX_FOR_DENIED, MAX_DENIED, ItemRecord, ItemReport
-from ...runs.model_calls import MapReport
-from ...runs.run import Failure, NodeRecord, RunStatus
-from .. import events as ev
-from .. import messages as ms
-from ..budget.limits import purse
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.limits import purse
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.items import FIX_FOR_DENIED, MAX_DENIED, ItemRecord, ItemReport
+from hexdag_lab.core.runs.model_calls import MapReport
+from hexdag_lab.core.runs.run import Failure, NodeRecord, RunStatus
+
 from . import attempt_failures, run_control
 
 

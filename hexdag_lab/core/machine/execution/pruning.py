@@ -9,17 +9,17 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...base.errors import NotAllowed
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...dag.changeset import Changeset
-from ...dag.dag import Dag
-from ...runs.run import NodeRecord, NodeState, Tried
-from ...runs.value import Kept
-from ...votes.agent import Role
-from .. import events as ev
-from ..queues.table import queue_of, records_of
-from ..state import RunState
+from hexdag_lab.core.base.errors import NotAllowed
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.queues.table import queue_of, records_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import Role
 
 KEEP = 3  #: the latest versions whose results stay, by default
 MOST_BLOBS = 1000  #: of one event, so that every store takes it

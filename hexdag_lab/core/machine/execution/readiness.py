@@ -13,9 +13,10 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Mapping
 from heapq import heapify, heappop, heappush
 
-from ...dag.dag import Dag, Entry
-from ...runs.run import SETTLED, NodeRecord, NodeState
-from ..state import RunState
+from hexdag_lab.core.dag.dag import Dag, Entry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+
 from .concurrency import queued
 
 

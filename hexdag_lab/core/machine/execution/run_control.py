@@ -9,17 +9,18 @@ moved, only restarted.
 
 from __future__ import annotations
 
-from ...proposals.proposal import Check, Proposal
-from ...proposals.steer import End, Move
-from ...runs.budget import Budget
-from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..budget.limits import counts_dollars
-from ..queues.table import is_stage
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Check, Proposal
+from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+
 from .attempt_failures import lost
 from .cleanup import to_clean_up
 

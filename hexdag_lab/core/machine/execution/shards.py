@@ -8,17 +8,18 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.model_calls import MapReport
-from ...runs.run import lacks_setup
-from ...runs.shards import ItemLease, ShardChange, ShardProgress, ShardReport, ShardTable
-from ...runs.steps import Wake
-from ...runs.worker import WorkerState
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..queues.wakes import wake_cases
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.wakes import wake_cases
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.model_calls import MapReport
+from hexdag_lab.core.runs.run import lacks_setup
+from hexdag_lab.core.runs.shards import ItemLease, ShardChange, ShardProgress, ShardReport, ShardTable
+from hexdag_lab.core.runs.steps import Wake
+from hexdag_lab.core.runs.worker import WorkerState
+
 from . import attempt_failures, attempts, maps
 from .leases import ItemLeases
 

@@ -10,13 +10,13 @@ from typing import Literal
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from ...base.safe_text import safe_line
-from ...base.wording import counted, dollars, first_few, shortened
-from ...evidence.case_summary import CasesSummary, ComparedRow
-from ...proposals.proposal import Proposal
-from ..case_tests.results import has_new_criteria, summary_of, test_of, why_outdated
-from ..queues.case_offer import budget_note
-from ..state import RunState
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened
+from hexdag_lab.core.evidence.case_summary import CasesSummary, ComparedRow
+from hexdag_lab.core.machine.case_tests.results import has_new_criteria, summary_of, test_of, why_outdated
+from hexdag_lab.core.machine.queues.case_offer import budget_note
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
 
 MAX_NAMED = 5  #: keys in a line
 MAX_REASONS = 3  #: why cases are not checked

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...base.wording import counted, first_few
-from .. import events as ev
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.machine import events as ev
 
 MAX_KEYS = 3  #: that a sentence lists
 

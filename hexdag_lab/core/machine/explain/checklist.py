@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ...base.safe_text import safe_line
-from ...evidence.finding import MARKS
-from ...proposals.proposal import Proposal
-from ...votes.advice import Advice
-from ..state import RunState
-from ..studies.opening import terms_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.finding import MARKS
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.votes.advice import Advice
 
 PASSED = MARKS["passed"]
 WARNING = MARKS["warned"]

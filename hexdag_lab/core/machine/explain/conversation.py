@@ -9,10 +9,10 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from ...base.speedups import last_answer
-from ...proposals.proposal import Proposal
-from ...votes.ballot import Choice
-from ..state import RunState
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.votes.ballot import Choice
 
 
 class Remark(NamedTuple):

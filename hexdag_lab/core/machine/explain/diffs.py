@@ -8,25 +8,26 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...dag.cells import CELLS, Prompts, has_regions
-from ...dag.changeset import Changeset
-from ...dag.code.display.export import ExportedModule, module_text
-from ...dag.code.display.hidden import NOTHING_HIDDEN, Hidden
-from ...dag.code.display.text_diff import Differ, FunctionText, TextDiff
-from ...dag.code.secrets import masked
-from ...dag.code.source.literals import literal, quoted
-from ...dag.dag import Dag
-from ...dag.regions import with_tidying
-from ...dag.tidying import Tidying
-from ...proposals.proposal import Proposal
-from ...runs.experiment import BASELINE, CONTROL
-from ...runs.inputs import taken
-from ...runs.pinned import SETTINGS
-from ...runs.run import Outcome
-from ...runs.value import Kept
-from ..state import RunState
-from ..studies.evolve_studies import study_of
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.cells import CELLS, Prompts, has_regions
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.display.export import ExportedModule, module_text
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.code.display.text_diff import Differ, FunctionText, TextDiff
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.literals import literal, quoted
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.regions import with_tidying
+from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import study_of
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.experiment import BASELINE, CONTROL
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.pinned import SETTINGS
+from hexdag_lab.core.runs.run import Outcome
+from hexdag_lab.core.runs.value import Kept
+
 from .conversation import previous
 
 

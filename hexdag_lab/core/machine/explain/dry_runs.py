@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from ...base.canon import hash_of
-from ...base.safe_text import safe_line
-from ...base.wording import counted, first_few
-from ...runs.run import SETTLED
-from ...runs.surroundings import RunNotice
-from ...runs.value import Kept
-from .. import events as ev
-from ..state import RunState
-from ..steps.unmarked_tools import MAX_NAMED
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.unmarked_tools import MAX_NAMED
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.runs.surroundings import RunNotice
+from hexdag_lab.core.runs.value import Kept
 
 MAX_REQUESTS = 2  #: in a sentence
 DRY_RUN = "Dry run: actions are only listed."

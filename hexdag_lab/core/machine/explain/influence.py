@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from itertools import product
 from typing import Literal
 
-from ...proposals.proposal import Proposal
-from ...votes.ballot import Ballot, Choice
-from ...votes.policies.people import deadline_of, opinion_of
-from ...votes.policy import Verdict
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policy import Verdict
+
 from .needed import needed_for
 
 Influence = Literal["decides", "counts", "advice"]

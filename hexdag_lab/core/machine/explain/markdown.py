@@ -8,15 +8,24 @@ from html import escape
 from itertools import accumulate
 from typing import NamedTuple
 
-from ...base.safe_text import safe, safe_line
-from ...base.word_diff import LONG_LINE, Stretch, excerpt, marked_lines
-from ...evidence.evidence import Evidence
-from ...evidence.finding import count_passed
-from ...evidence.fix_summary import NO_VERDICT
-from ...evidence.text import advice_on_price, column_question, method_of, pass_lines, score_line, steps_of, verdict_line
-from ...proposals.proposal import Proposal
-from ..state import RunState
-from ..studies.opening import evidence_now
+from hexdag_lab.core.base.safe_text import safe, safe_line
+from hexdag_lab.core.base.word_diff import LONG_LINE, Stretch, excerpt, marked_lines
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import count_passed
+from hexdag_lab.core.evidence.fix_summary import NO_VERDICT
+from hexdag_lab.core.evidence.text import (
+    advice_on_price,
+    column_question,
+    method_of,
+    pass_lines,
+    score_line,
+    steps_of,
+    verdict_line,
+)
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now
+from hexdag_lab.core.proposals.proposal import Proposal
+
 from . import checklist
 from .case_report import CaseReport, case_report, group_line
 from .needed import needed_for

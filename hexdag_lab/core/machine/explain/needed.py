@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...base.safe_text import safe_line
-from ...base.wording import listed
-from ...proposals.proposal import Proposal, ProposalState
-from ...votes.ballot import Ballot, Choice
-from ...votes.policies.people import opinion_of
-from ...votes.policies.tool_vote import ToolVote
-from ...votes.policies.weights import Supermajority
-from ...votes.policy import Policy, Verdict
-from ..state import RunState
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.votes.policies.weights import Supermajority
+from hexdag_lab.core.votes.policy import Policy, Verdict
 
 MOST_TRIED = 12  #: missing voters up to which the policy is asked about each
 MOST_NAMED = 4

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...dag.dag import Dag
-from ...runs.run import NodeRecord, NodeState
-from ..proposals.other_results import stale
-from ..state import RunState
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.proposals.other_results import stale
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
 
 
 def outdated(state: RunState, behind: Mapping[str, str] | None = None) -> dict[str, str]:

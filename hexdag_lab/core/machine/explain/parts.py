@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ...base.safe_text import safe_line
-from ...evidence.evidence import Gain
-from ...runs.change_summary import ChangeSummary, DescribedChange
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.evidence.evidence import Gain
+from hexdag_lab.core.runs.change_summary import ChangeSummary, DescribedChange
 
 #: A full stop after a short word, as in "vs. Ridge", ends no sentence.
 _SENTENCE_END = re.compile(r"(?<=\w{3})\. (?=[A-Z])")

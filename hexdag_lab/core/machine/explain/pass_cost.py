@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...dag.dag import Dag
-from ...dag.diff import PassCost
-from ...runs.model_calls import FREE
-from ...runs.run import NodeRecord, NodeState
-from ..state import RunState
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.diff import PassCost
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+
 from .work import ended_in
 
 

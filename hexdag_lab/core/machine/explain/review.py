@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ...base.speedups import last_answer
-from ...base.wording import first_few
-from ...dag.catalog import LOW, operation_of
-from ...dag.changeset import Changeset
-from ...dag.code.source.text_nodes import is_text
-from ...dag.conflict import Conflict
-from ...dag.dag import Dag
-from ...dag.forms import form_of
-from ...dag.node import SOURCE, NodeSpec, part_of
-from ...proposals.proposal import Proposal
-from ...runs.inputs import readers
-from ...runs.metrics import Ranking, directed_objective, objective_of
-from ..state import RunState
-from ..studies.opening import terms_of
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.catalog import LOW, operation_of
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec, part_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.runs.metrics import Ranking, directed_objective, objective_of
+
 from .work import objective_in, studies_before
 
 MOST_NAMES = 4

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import get_args
 
-from ...runs.cases import CaseRecord, CaseState
-from ...runs.run import NodeState
-from ..queues.table import queue_of
-from ..state import RunState
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState
+from hexdag_lab.core.runs.run import NodeState
 
 
 def case_counts(state: RunState, stage: str = "") -> dict[str, int]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...base.wording import counted
-from .. import events as ev
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine import events as ev
 
 StepEvent = (
     ev.StepReached

@@ -6,19 +6,20 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.safe_text import safe_line
-from ...base.wording import counted, span
-from ...evidence.digits import margin_of, rounded_score
-from ...proposals.proposal import Proposal, made_by
-from ...replica.clock import Clock
-from ...replica.order import Happened, OrderPlace, merged
-from ...runs.items import ItemReport
-from ...runs.model_calls import dollars
-from ...runs.region import clock
-from .. import events as ev
-from ..proposals.tool_voters import visible_to
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, span
+from hexdag_lab.core.evidence.digits import margin_of, rounded_score
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.proposals.tool_voters import visible_to
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, made_by
+from hexdag_lab.core.replica.clock import Clock
+from hexdag_lab.core.replica.order import Happened, OrderPlace, merged
+from hexdag_lab.core.runs.items import ItemReport
+from hexdag_lab.core.runs.model_calls import dollars
+from hexdag_lab.core.runs.region import clock
+
 from .case_story import CaseEvent, about_cases
 from .dry_runs import marked
 from .step_story import StepEvent, about_step

@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ...base.safe_text import safe_line
-from ...base.wording import counted
-from ...dag.forms import form_of
-from ...evidence.evidence import Gain
-from ...proposals.proposal import Proposal
-from ..state import RunState
-from ..studies.opening import prompts_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.evidence.evidence import Gain
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import prompts_of
+from hexdag_lab.core.proposals.proposal import Proposal
+
 from .parts import parts_of
 
 MAX_TITLE_LENGTH = 72  #: the first line of a commit message

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...base.safe_text import safe_line
-from ...base.secrets import masked_text
-from ...base.wording import shortened
-from ...proposals.turn import AgentFailure, AgentTurn
-from ..discussion.events import TurnBegan, TurnEnded
-from ..discussion.turns import why_settled
-from ..proposals.apply_proposal import missing_votes
-from ..state import RunState
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.machine.discussion.events import TurnBegan, TurnEnded
+from hexdag_lab.core.machine.discussion.turns import why_settled
+from hexdag_lab.core.machine.proposals.apply_proposal import missing_votes
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.turn import AgentFailure, AgentTurn
 
 MAX_QUOTED = 400  #: characters of an agent's words or error in a sentence
 

@@ -9,25 +9,26 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 
-from ...base.frozen import FrozenDict
-from ...base.safe_text import safe
-from ...base.speedups import last_answer
-from ...dag.node import NodeSpec
-from ...proposals.proposal import MEANING
-from ...runs.region import LABEL, regions_of
-from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ...runs.steps import StepPlace
-from ..budget.budget_requests import paused
-from ..execution.attempts import capable, cut_off
-from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
-from ..execution.holds import held_by
-from ..execution.readiness import current_wave
-from ..model_calls.cost_guard import open_holds, why_held
-from ..queues.table import graph_of, is_stage, queue_of
-from ..queues.troubles import describe_load_failures
-from ..state import AgentHold, RunState
-from ..steps.announced import is_decided
-from ..steps.record import StepEntry
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.budget.budget_requests import paused
+from hexdag_lab.core.machine.execution.attempts import capable, cut_off
+from hexdag_lab.core.machine.execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
+from hexdag_lab.core.machine.execution.holds import held_by
+from hexdag_lab.core.machine.execution.readiness import current_wave
+from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
+from hexdag_lab.core.machine.queues.table import graph_of, is_stage, queue_of
+from hexdag_lab.core.machine.queues.troubles import describe_load_failures
+from hexdag_lab.core.machine.state import AgentHold, RunState
+from hexdag_lab.core.machine.steps.announced import is_decided
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.proposals.proposal import MEANING
+from hexdag_lab.core.runs.region import LABEL, regions_of
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.runs.steps import StepPlace
+
 from .needed import needed_for
 
 LONGEST_TEXT = 120  #: characters of a question

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...base.speedups import last_answer
-from ...dag.dag import Dag
-from ...proposals.proposal import Proposal, ProposalState
-from ...runs.metrics import Ranking, directed_objective, objective_of
-from ...runs.run import SETTLED, NodeRecord, NodeState
-from ...studies.terms import StudyTerms
-from ..state import RunState
+from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.metrics import Ranking, directed_objective, objective_of
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
+from hexdag_lab.core.studies.terms import StudyTerms
 
 
 class Ended(NamedTuple):

@@ -4,8 +4,17 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from ...runs.model_calls import FREE, MILLION, CallIntent, CallReceipt, CallReservation, CallSource, CallTotals
-from ..state import RunState, declares_cost
+from hexdag_lab.core.machine.state import RunState, declares_cost
+from hexdag_lab.core.runs.model_calls import (
+    FREE,
+    MILLION,
+    CallIntent,
+    CallReceipt,
+    CallReservation,
+    CallSource,
+    CallTotals,
+)
+
 from .ledger import CallLedger
 
 

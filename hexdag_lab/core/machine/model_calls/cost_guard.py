@@ -10,14 +10,15 @@ from collections.abc import Callable, Collection
 from fractions import Fraction
 from typing import Any
 
-from ...base.wording import counted
-from ...dag.node import NodeSpec
-from ...runs.inputs import readers
-from ...runs.model_calls import FREE, dollars
-from ...runs.run import SETTLED
-from .. import events as ev
-from ..execution.concurrency import queued
-from ..state import RunState
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.concurrency import queued
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.runs.model_calls import FREE, dollars
+from hexdag_lab.core.runs.run import SETTLED
+
 from .ledger import CallLedger, SpendingHold
 
 MAX_UNASKED = 1  #: dollars for one pass of a node

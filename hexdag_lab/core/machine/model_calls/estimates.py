@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from fractions import Fraction
 
-from ...runs.model_calls import FREE, NO_CALLS, CallTotals
-from ...runs.run import SETTLED, NodeRecord
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.model_calls import FREE, NO_CALLS, CallTotals
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord
 
 
 def one_pass(records: Mapping[str, NodeRecord], names: Iterable[str]) -> CallTotals:

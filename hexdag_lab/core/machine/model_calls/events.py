@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ...runs.model_calls import CallReceipt, CallReservation, CallSource, ModelRoute, Models
-from ...runs.pacing import NodePace
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.model_calls import CallReceipt, CallReservation, CallSource, ModelRoute, Models
+from hexdag_lab.core.runs.pacing import NodePace
 
 
 @record

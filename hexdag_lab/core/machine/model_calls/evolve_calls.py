@@ -7,17 +7,18 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...runs.agent_calls import CallOutcome
-from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
-from ...runs.steps import StepPlace
-from .. import events as ev
-from ..budget.item_limit import charge_item, forget_case, forget_maps
-from ..queues.table import leased_case
-from ..state import RunState
-from ..steps.passes import ScopePass
-from ..steps.unmarked_tools import note_unmarked
-from ..trials.evolve_record import note_call_in_trial
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.budget.item_limit import charge_item, forget_case, forget_maps
+from hexdag_lab.core.machine.queues.table import leased_case
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.core.machine.steps.unmarked_tools import note_unmarked
+from hexdag_lab.core.machine.trials.evolve_record import note_call_in_trial
+from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
+from hexdag_lab.core.runs.steps import StepPlace
+
 from .amounts import learn_rates
 from .cost_guard import COST_GUARD, guard_new_passes
 from .ledger import CallAccount, CallEntry, RecordedAnswer

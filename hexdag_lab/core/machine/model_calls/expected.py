@@ -10,14 +10,14 @@ from collections.abc import Hashable
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.wording import counted, dollars
-from ...dag.code.source.text_nodes import is_text
-from ...dag.node import SOURCE, NodeSpec
-from ...proposals.proposal import Proposal
-from ...runs.model_calls import FREE
-from ...runs.run import NodeRecord, NodeState
-from ..budget.limits import counts_dollars
-from ..state import RunState
+from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
 
 
 class ExpectedCalls(NamedTuple):

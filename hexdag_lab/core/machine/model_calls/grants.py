@@ -10,8 +10,22 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.errors import Refused
-from ...runs.model_calls import (
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.case_costs import promised_to_cases
+from hexdag_lab.core.machine.budget.item_limit import stop_for_item
+from hexdag_lab.core.machine.budget.limits import Purse
+from hexdag_lab.core.machine.proposals.advice import reviewer_seats
+from hexdag_lab.core.machine.queues.retries import replay_in_order
+from hexdag_lab.core.machine.queues.table import leased_case, queue_of, version_at
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.passes import ScopePass, code_of, short_digest, stamp_of
+from hexdag_lab.core.machine.steps.replay_rules import RULES, RestartCounts, restart_between
+from hexdag_lab.core.machine.steps.replies import ROUTINE
+from hexdag_lab.core.machine.trials.rewind import RewoundPass
+from hexdag_lab.core.runs.model_calls import (
     AGAIN,
     FREE,
     CallGrant,
@@ -23,22 +37,9 @@ from ...runs.model_calls import (
     ModelRoute,
     dollars,
 )
-from ...runs.run import NodeState
-from ...runs.worker import WorkerState
-from .. import events as ev
-from .. import messages as ms
-from ..budget.case_costs import promised_to_cases
-from ..budget.item_limit import stop_for_item
-from ..budget.limits import Purse
-from ..proposals.advice import reviewer_seats
-from ..queues.retries import replay_in_order
-from ..queues.table import leased_case, queue_of, version_at
-from ..state import RunState
-from ..step import Step
-from ..steps.passes import ScopePass, code_of, short_digest, stamp_of
-from ..steps.replay_rules import RULES, RestartCounts, restart_between
-from ..steps.replies import ROUTINE
-from ..trials.rewind import RewoundPass
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.worker import WorkerState
+
 from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
 from .evolve_calls import held_with, reservation_of, reserve

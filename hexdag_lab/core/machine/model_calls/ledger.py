@@ -5,11 +5,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...base.persistent.packed import PackedMap
-from ...base.speedups import wide
-from ...runs.model_calls import (
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.packed import PackedMap
+from hexdag_lab.core.base.speedups import wide
+from hexdag_lab.core.runs.model_calls import (
     DEFAULT_MODELS,
     FREE,
     NO_CALLS,

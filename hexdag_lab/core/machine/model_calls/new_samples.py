@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ...base.wording import listed
-from ...dag.node import DIGEST
-from ...runs.surroundings import RunNotice
-from .. import events as ev
-from ..state import RunState
-from ..steps.stuck_retries import replays_before_answer
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.node import DIGEST
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.stuck_retries import replays_before_answer
+from hexdag_lab.core.runs.surroundings import RunNotice
 
 #: Parameters that number samples. A node may return them beside its answer, so its result differs all the same.
 _COUNTERS = frozenset({"attempt", "draw", "iteration", "nonce", "repeat", "round", "sample", "seed", "trial"})

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.pacing import NodePace, PaceReply, SendSlots, SlotRequest
-from .. import events as ev
-from .. import messages as ms
-from ..queues.table import is_stage
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.pacing import NodePace, PaceReply, SendSlots, SlotRequest
+
 from .cost_guard import why_held
 from .evolve_calls import reservation_of
 

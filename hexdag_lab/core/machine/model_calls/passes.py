@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ...evidence.row_changes import CostOfPass
-from ...runs.model_calls import FREE
-from ...runs.run import NodeRecord
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.run import NodeRecord
+
 from .ledger import CallEntry, CallLedger
 
 PROVIDER_FAILURE = "a failure at the provider, such as an outage, a rate limit or an empty account"

@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...base.wording import shortened
-from ...dag.code_review import code_change
-from ...proposals.proposal import Proposal
-from ...studies.reviewers import RULES
-from ...votes.advice import Advice, Reviewer
-from ...votes.agent import Seat
-from ...votes.ballot import Ballot, Choice
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
-from ..studies.opening import evidence_now, openings
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code_review import code_change
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.studies.opening import evidence_now, openings
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.studies.reviewers import RULES
+from hexdag_lab.core.votes.advice import Advice, Reviewer
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+
 from .electorate import agents_of_study
 
 MAX_ADVICE_LENGTH = 4000  #: characters

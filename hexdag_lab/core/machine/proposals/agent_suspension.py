@@ -6,9 +6,10 @@ events. Adding it again ends the suspension.
 
 from __future__ import annotations
 
-from .. import events as ev
-from .. import messages as ms
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.step import Step
+
 from .advice import reviewer_seats
 
 MOST_FAILURES = 3  #: in a row

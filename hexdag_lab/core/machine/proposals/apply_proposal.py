@@ -9,26 +9,27 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...dag.changeset import Changeset
-from ...dag.conflict import Conflict
-from ...dag.structure.levels import reached
-from ...proposals.proposal import Check, Effect, Proposal, ProposalState, asked_again
-from ...runs.inputs import readers
-from ...runs.run import SETTLED, NodeState, RunStatus
-from ...votes.ballot import Choice
-from ...votes.policies.people import opinion_of
-from ...votes.policy import Verdict
-from .. import effects as ef
-from .. import events as ev
-from ..execution.readiness import current_wave
-from ..questions.questions import resume
-from ..queues.case_gate import why_person_decides
-from ..state import RunState
-from ..step import Step
-from ..steps.passes import may_be_outdated
-from ..studies.opening import take_over
-from ..studies.requests import pass_on_review
-from ..trials.trials import use_results
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.structure.levels import reached
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.readiness import current_wave
+from hexdag_lab.core.machine.questions.questions import resume
+from hexdag_lab.core.machine.queues.case_gate import why_person_decides
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.passes import may_be_outdated
+from hexdag_lab.core.machine.studies.opening import take_over
+from hexdag_lab.core.machine.studies.requests import pass_on_review
+from hexdag_lab.core.machine.trials.trials import use_results
+from hexdag_lab.core.proposals.proposal import Check, Effect, Proposal, ProposalState, asked_again
+from hexdag_lab.core.runs.inputs import readers
+from hexdag_lab.core.runs.run import SETTLED, NodeState, RunStatus
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Verdict
+
 from .checks import CHECKS, examine
 from .impact import busy, reaches_further
 from .other_results import refreshed_by

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from ...base.errors import NotAllowed, Refused
-from ...proposals.corrections import why_unfit
-from ...proposals.proposal import Proposal
-from ...proposals.tool_call import takes_no_arguments
-from ...votes.ballot import Ballot, Choice
-from ...votes.policies.people import opinion_of
-from ...votes.policy import Ballots, Verdict
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.corrections import why_unfit
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.tool_call import takes_no_arguments
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Ballots, Verdict
+
 from .apply_proposal import end
 
 _AS_IT_IS = "approve or reject the call as it is"

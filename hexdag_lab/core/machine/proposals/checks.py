@@ -8,24 +8,25 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from fractions import Fraction
 
-from ...dag.catalog import has_plain_params, key_of, least_cost
-from ...dag.changeset import Changeset
-from ...dag.dag import unbound_params
-from ...dag.node import NodeSpec
-from ...dag.stages import split_graph
-from ...proposals.proposal import Check, Effect, Proposal, ProposalState
-from ...runs.budget import Budget
-from ...runs.inputs import inputs_after
-from ...runs.plan import Plan, plan
-from ...runs.run import SETTLED
-from ...votes.agent import EXECUTOR, Seat
-from ...votes.ballot import Choice
-from ..budget.item_limit import refusal_of_maps
-from ..budget.limits import changed, counts_dollars, wanted
-from ..execution.attempts import NOTHING, capable, cut_off
-from ..queues.graph_rules import graph_problem
-from ..queues.table import graph_of, queue_of
-from ..state import RunState
+from hexdag_lab.core.dag.catalog import has_plain_params, key_of, least_cost
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import unbound_params
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.stages import split_graph
+from hexdag_lab.core.machine.budget.item_limit import refusal_of_maps
+from hexdag_lab.core.machine.budget.limits import changed, counts_dollars, wanted
+from hexdag_lab.core.machine.execution.attempts import NOTHING, capable, cut_off
+from hexdag_lab.core.machine.queues.graph_rules import graph_problem
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Check, Effect, Proposal, ProposalState
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.inputs import inputs_after
+from hexdag_lab.core.runs.plan import Plan, plan
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.votes.agent import EXECUTOR, Seat
+from hexdag_lab.core.votes.ballot import Choice
+
 from .impact import effect_now, effect_of, gains
 
 CHECKS = "checks"  #: who decided, if a check did

@@ -5,16 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from ...dag.catalog import HIGH, Listed, operation_of
-from ...dag.code.source.text_nodes import is_text
-from ...proposals.proposal import Proposal
-from ...runs.run import SETTLED
-from ...votes.agent import Role, Seat
-from ...votes.policies.people import needs_owner
-from ...votes.policy import Electorate, Verdict
-from ...votes.trust import Earned
-from ..state import RunState
-from ..studies.opening import extended_terms
+from hexdag_lab.core.dag.catalog import HIGH, Listed, operation_of
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import extended_terms
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.policies.people import needs_owner
+from hexdag_lab.core.votes.policy import Electorate, Verdict
+from hexdag_lab.core.votes.trust import Earned
+
 from .other_results import reverted
 from .outcomes import trust_now
 

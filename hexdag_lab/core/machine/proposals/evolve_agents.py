@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...proposals.turn import AgentFailure
-from ...runs.agent_calls import Usage
-from ...votes.agent import Seat
-from ...votes.ballot import Ballot, Choice
-from .. import events as ev
-from ..discussion.evolve_turns import with_failure, without_failure
-from ..execution.concurrency import requeued
-from ..execution.holds import with_new_time
-from ..model_calls.evolve_calls import book_agent_call
-from ..state import RunState
-from ..studies.evolve_studies import without_agent
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.discussion.evolve_turns import with_failure, without_failure
+from hexdag_lab.core.machine.execution.concurrency import requeued
+from hexdag_lab.core.machine.execution.holds import with_new_time
+from hexdag_lab.core.machine.model_calls.evolve_calls import book_agent_call
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.evolve_studies import without_agent
+from hexdag_lab.core.proposals.turn import AgentFailure
+from hexdag_lab.core.runs.agent_calls import Usage
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Ballot, Choice
 
 BY_THE_DESK = "rule"  #: via: a ballot that an agent's function has answered
 

@@ -7,15 +7,16 @@ from collections.abc import Callable
 from dataclasses import replace as _replace
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...proposals.proposal import TERMINAL, Proposal, ProposalState
-from ...votes.ballot import Ballot, Choice
-from ...votes.policies.people import deadline_of
-from ...votes.policies.tool_vote import ToolVote
-from ...votes.signed import Proof
-from .. import events as ev
-from ..discussion.evolve_turns import without_failure
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.discussion.evolve_turns import without_failure
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import TERMINAL, Proposal, ProposalState
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import deadline_of
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.votes.signed import Proof
+
 from .evolve_agents import voted
 
 _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")

@@ -4,26 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...base.frozen import FrozenDict
-from ...base.wording import first_few
-from ...dag.changeset import FROM_SCRATCH
-from ...dag.code.source.pieces import changed_pieces
-from ...dag.code.source.text_nodes import changed_definitions, is_text
-from ...dag.code_change import changed_names
-from ...dag.dag import Dag
-from ...dag.node import NodeSpec
-from ...runs.inputs import inputs_after, readers
-from ...runs.items import ItemRecord
-from ...runs.model_calls import NO_CALLS, CallTotals
-from ...runs.rank import rank_changes
-from ...runs.reuse import UNUSED, Reuse, made_again
-from ...runs.run import SETTLED, NodeRecord, NodeState, Outcome
-from ...runs.value import Kept
-from .. import events as ev
-from ..execution.cleanup import cleanups_after
-from ..execution.concurrency import counted_in
-from ..execution.readiness import current_wave, recounted, with_downs
-from ..state import RunState, Version
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH
+from hexdag_lab.core.dag.code.source.pieces import changed_pieces
+from hexdag_lab.core.dag.code.source.text_nodes import changed_definitions, is_text
+from hexdag_lab.core.dag.code_change import changed_names
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.cleanup import cleanups_after
+from hexdag_lab.core.machine.execution.concurrency import counted_in
+from hexdag_lab.core.machine.execution.readiness import current_wave, recounted, with_downs
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.runs.inputs import inputs_after, readers
+from hexdag_lab.core.runs.items import ItemRecord
+from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
+from hexdag_lab.core.runs.rank import rank_changes
+from hexdag_lab.core.runs.reuse import UNUSED, Reuse, made_again
+from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, Outcome
+from hexdag_lab.core.runs.value import Kept
 
 
 def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:

@@ -6,15 +6,15 @@ event, and what it has proposed or revised is decided. `execution/holds` says wh
 
 from __future__ import annotations
 
-from ...base.wording import span
-from ...runs.run import SETTLED
-from ...votes.agent import ANSWER_SECONDS, Seat
-from .. import events as ev
-from .. import messages as ms
-from ..execution.holds import holders, holds_after, may_hold_below
-from ..queues.table import is_source
-from ..state import AgentHold, RunState
-from ..step import Step
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.holds import holders, holds_after, may_hold_below
+from hexdag_lab.core.machine.queues.table import is_source
+from hexdag_lab.core.machine.state import AgentHold, RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
 
 
 def begin_holds(step: Step) -> None:

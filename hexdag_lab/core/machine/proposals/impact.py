@@ -10,15 +10,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 from fractions import Fraction
 
-from ...dag.changeset import Changeset
-from ...dag.dag import Dag
-from ...dag.node import NodeSpec
-from ...proposals.proposal import Effect, Estimate, Proposal
-from ...runs.estimate import Draws, Pace, Usual, draws_for, load, makespans, spread
-from ...runs.plan import Plan, is_blocked
-from ...runs.run import NodeRecord, NodeState
-from ..budget.item_costs import expected_cost
-from ..state import RunState
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.budget.item_costs import expected_cost
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Effect, Estimate, Proposal
+from hexdag_lab.core.runs.estimate import Draws, Pace, Usual, draws_for, load, makespans, spread
+from hexdag_lab.core.runs.plan import Plan, is_blocked
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+
 from .lasting_actions import actions_not_undone
 
 

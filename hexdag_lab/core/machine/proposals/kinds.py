@@ -6,20 +6,27 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass, replace
 from fractions import Fraction
 
-from ...dag.conflict import Conflict
-from ...proposals.proposal import Check, Proposal, ProposalState
-from ...proposals.steer import End, Move
-from ...proposals.tool_call import ProposedCall
-from ...runs.budget import Budget
-from ...studies.terms import StudyExtension, StudyTerms
-from ...votes.agent import Seat
-from ...votes.policy import Electorate
-from .. import events as ev
-from ..execution.run_control import steer, steer_checks
-from ..questions.questions import resume
-from ..state import RunState
-from ..step import Step
-from ..studies.opening import extend_study, extension_checks, open_study, opening_checks, study_terms_in
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.run_control import steer, steer_checks
+from hexdag_lab.core.machine.questions.questions import resume
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.studies.opening import (
+    extend_study,
+    extension_checks,
+    open_study,
+    opening_checks,
+    study_terms_in,
+)
+from hexdag_lab.core.proposals.proposal import Check, Proposal, ProposalState
+from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.policy import Electorate
+
 from .apply_proposal import apply_change, reject_since_vote, relieve, voters, waiting
 from .checks import cap_checks, examine
 from .electorate import electorate_of_change, plain_electorate

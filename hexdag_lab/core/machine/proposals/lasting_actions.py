@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ...dag.changeset import Changeset
-from ..state import RunState
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.state import RunState
 
 
 def actions_not_undone(state: RunState, change: Changeset) -> tuple[tuple[str, str, int], ...]:

@@ -7,15 +7,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...base.errors import Refused
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
-from ...runs.inputs import differing, readers
-from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
-from ...runs.value import Kept
-from ..execution.pruning import is_pruned, needs_pruned, to_make_again
-from ..state import RunState
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
+from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import differing, readers
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
+from hexdag_lab.core.runs.value import Kept
 
 _TO_RETRY = frozenset({NodeState.FAILED, NodeState.CANCELLED})
 _HAS_RUN = _TO_RETRY | {NodeState.SUCCEEDED, NodeState.SKIPPED}

@@ -7,21 +7,28 @@ from fractions import Fraction
 from math import isclose
 from typing import NamedTuple
 
-from ...base.errors import NotAllowed, Refused
-from ...dag.changeset import Changeset
-from ...evidence.digits import margin_of, rounded_pair
-from ...proposals.proposal import Effect, Judgement, Proposal, ProposalState
-from ...runs.metrics import NodeMetrics
-from ...runs.result_metrics import journaled_metric
-from ...runs.run import NodeRecord, NodeState, RunStatus
-from ...votes.agent import Role
-from ...votes.trust import Lesson, Trust
-from .. import events as ev
-from .. import messages as ms
-from ..budget.item_costs import charged_cost
-from ..explain.work import affected_in, current_results, ended_in, objective_in, records_in, scored_in
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.item_costs import charged_cost
+from hexdag_lab.core.machine.explain.work import (
+    affected_in,
+    current_results,
+    ended_in,
+    objective_in,
+    records_in,
+    scored_in,
+)
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal, ProposalState
+from hexdag_lab.core.runs.metrics import NodeMetrics
+from hexdag_lab.core.runs.result_metrics import journaled_metric
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.trust import Lesson, Trust
 
 # -- Whether an applied change made the run's objective worse. It compares the same values as the change's receipt.
 

@@ -8,28 +8,29 @@ from __future__ import annotations
 
 from dataclasses import fields, replace
 
-from ...base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
-from ...base.limits import large_graph, long_reason, many_open
-from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.steer import End, Move
-from ...proposals.tool_call import only_by_its_node
-from ...proposals.turn import AgentTurn
-from ...runs.budget import Budget
-from ...studies.terms import StudyExtension, StudyTerms
-from ...votes.agent import Role, Seat
-from ...votes.ballot import BY_DEFAULT, Ballot, Choice
-from ...votes.policies.people import deadline_of, opinion_of
-from ...votes.policy import Electorate, Verdict
-from .. import events as ev
-from .. import messages as ms
-from ..budget.limits import counts_dollars
-from ..case_tests.review import cases_shown_to
-from ..queues.case_gate import refer_change
-from ..state import RunState
-from ..step import Step
-from ..studies.opening import opened as opened_studies
-from ..studies.opening import terms_of
-from ..studies.requests import pass_on_review, proposals_of
+from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
+from hexdag_lab.core.base.limits import large_graph, long_reason, many_open
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.case_tests.review import cases_shown_to
+from hexdag_lab.core.machine.queues.case_gate import refer_change
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.studies.opening import opened as opened_studies
+from hexdag_lab.core.machine.studies.opening import terms_of
+from hexdag_lab.core.machine.studies.requests import pass_on_review, proposals_of
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.steer import End, Move
+from hexdag_lab.core.proposals.tool_call import only_by_its_node
+from hexdag_lab.core.proposals.turn import AgentTurn
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
+from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
+from hexdag_lab.core.votes.policy import Electorate, Verdict
+
 from . import call_ballots, signatures
 from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend

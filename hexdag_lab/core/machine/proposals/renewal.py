@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.errors import Refused
-from ...base.limits import many_open
-from ...dag.conflict import Conflict
-from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.tool_call import only_by_its_node
-from ...votes.agent import Role
-from ..execution.pruning import needs_pruned
-from ..state import RunState
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.limits import many_open
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine.execution.pruning import needs_pruned
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.tool_call import only_by_its_node
+from hexdag_lab.core.votes.agent import Role
+
 from .apply_proposal import MOVED
 from .kinds import checked, rules_for
 

@@ -23,16 +23,16 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import lru_cache
 
-from ...base.canon import hash_of
-from ...base.codec import signable
-from ...base.errors import NotAllowed, Refused
-from ...base.wording import shortened
-from ...dag.changeset import Changeset
-from ...proposals.proposal import Proposal, effect_digest
-from ...votes.agent import Seat
-from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, RATING, TRIAL, Claims, Proof
-from .. import messages as ms
-from ..state import RunState
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.base.codec import signable
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, effect_digest
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, RATING, TRIAL, Claims, Proof
 
 Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.TellAgent | ms.RateCase
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...proposals.proposal import Proposal, ProposalState
-from ...votes.ballot import Choice
-from ...votes.credit import CONFIRMED, MAX_OVERRULED_CALLS, OVERRULED, ToolCredit, with_reviews
-from ...votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
-from ...votes.policies.people import OwnerDecides
-from ...votes.policies.tool_vote import ToolVote
-from ...votes.policy import Verdict
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.credit import CONFIRMED, MAX_OVERRULED_CALLS, OVERRULED, ToolCredit, with_reviews
+from hexdag_lab.core.votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
+from hexdag_lab.core.votes.policies.people import OwnerDecides
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.votes.policy import Verdict
 
 
 class CreditAccount(NamedTuple):

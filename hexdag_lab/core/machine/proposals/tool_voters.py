@@ -5,18 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from ...base.canon import hash_of
-from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.tool_call import ProposedCall
-from ...runs.value import Kept
-from ...votes.agent import EXECUTOR, Role, Seat
-from ...votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
-from ...votes.policy import Electorate, Verdict
-from ...votes.trust import Earned
-from .. import effects as ef
-from .. import events as ev
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
+from hexdag_lab.core.votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
+from hexdag_lab.core.votes.policy import Electorate, Verdict
+from hexdag_lab.core.votes.trust import Earned
+
 from .signatures import origin
 
 

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from ...dag.changeset import Changeset
-from ...proposals.proposal import Proposal
-from ...proposals.tool_call import ProposedCall
-from ...votes.ballot import Choice
-from ...votes.policies.people import HumanApproval, OwnerDecides
-from ...votes.policies.presets import pair, solo
-from .. import events as ev
-from .. import messages as ms
-from ..step import Step
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
+from hexdag_lab.core.votes.policies.presets import pair, solo
+
 from .apply_proposal import MOVED
 from .proposals import open_vote
 

@@ -8,20 +8,20 @@ from __future__ import annotations
 
 from itertools import count
 
-from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
-from ...base.safe_text import safe_line
-from ...runs.question import Ask, Question, misfit, same_question
-from ...runs.run import NodeState
-from ...runs.steps import MAX_ARGUMENTS, StepPlace, call_text
-from ...votes.agent import Role
-from ...votes.ballot import BY_DEFAULT
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..proposals import signatures
-from ..state import RunState
-from ..step import Step
-from ..steps.passes import ScopePass
+from hexdag_lab.core.base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.core.runs.question import Ask, Question, misfit, same_question
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepPlace, call_text
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.ballot import BY_DEFAULT
 
 ANSWERED = "ANSWERED"  #: the answer to a node that asked a question, in place of a proposal's state
 DEADLINE = "the deadline"  #: who has answered, if the default is used

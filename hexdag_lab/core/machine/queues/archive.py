@@ -10,17 +10,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.codec import decode, encode, named_fields, register
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...base.persistent.packed import PackedMap, pack
-from ...base.serial import dumps
-from ...runs.cases import CaseRecord
-from ...runs.value import Kept
-from .. import events as ev
-from ..model_calls.ledger import CallEntry, RecordedAnswer
-from ..state import RunState
-from ..steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
+from hexdag_lab.core.base.codec import decode, encode, named_fields, register
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.packed import PackedMap, pack
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.model_calls.ledger import CallEntry, RecordedAnswer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.value import Kept
+
 from .table import queue_of
 
 _NO_COSTS: FrozenDict[Fraction] = FrozenDict()  #: shared by all small rows

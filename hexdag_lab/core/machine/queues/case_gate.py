@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ...proposals.proposal import Proposal, ProposalState
-from .. import events as ev
-from ..case_tests.results import has_new_criteria, summary_of, test_of
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.case_tests.results import has_new_criteria, summary_of, test_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 
 
 def why_person_decides(state: RunState, proposal: Proposal) -> str:

@@ -6,13 +6,14 @@ from fractions import Fraction
 from math import ceil
 from typing import NamedTuple
 
-from ...base.safe_text import safe_line
-from ...base.wording import counted, dollars, first_few
-from ...evidence.case_rule import MAX_RUNS
-from ..case_tests.money import allowance, may_fund
-from ..case_tests.start import cases_to_run
-from ..state import RunState
-from ..steps.unmarked_tools import MAX_NAMED
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, dollars, first_few
+from hexdag_lab.core.evidence.case_rule import MAX_RUNS
+from hexdag_lab.core.machine.case_tests.money import allowance, may_fund
+from hexdag_lab.core.machine.case_tests.start import cases_to_run
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.unmarked_tools import MAX_NAMED
+
 from .table import graph_of, queue_of
 
 DEFAULT_CASES = 30

@@ -9,15 +9,15 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...dag.changeset import Changeset, Handling
-from ...dag.code_change import same_node
-from ...dag.conflict import Conflict
-from ...dag.dag import Dag
-from ...proposals.proposal import Proposal
-from ...runs.inputs import differing, inputs_after
-from ...runs.value import Kept
-from ..state import RunState, Version
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.inputs import differing, inputs_after
+from hexdag_lab.core.runs.value import Kept
 
 CELL = "lab.queue"  #: what its proposals follow, in place of a notebook's name
 INPUT = "the input "  #: begins the name of such a part

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...base.errors import Refused
-from ...runs.cases import CaseRecord, CaseState, NewCase
-from ...runs.run import Failure
-from .. import events as ev
-from .. import messages as ms
-from ..proposals.proposals import may_steer
-from ..state import RunState
-from ..step import Step
-from ..steps.announced import drop
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.announced import drop
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase
+from hexdag_lab.core.runs.run import Failure
+
 from .archive import settled_cases
 from .retries import plan_retry, refusal_to_retry, will_start_over
 from .table import queue_of, waiting_steps

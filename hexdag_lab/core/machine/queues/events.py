@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ...base.codec import record
-from ...runs.cases import CaseState, NewCase, QueueTerms, StageResult
-from ...runs.ratings import CaseCheck, CheckFunction, Rating
-from ...runs.run import Failure
-from ...runs.value import Kept
-from ...votes.signed import Proof
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.cases import CaseState, NewCase, QueueTerms, StageResult
+from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.signed import Proof
 
 WalkerChange = Literal["submitted", "started", "loaded", "closing", "ended", "no_room", "lost", "unfit"]
 """The last four end a walker. After "no_room" and "unfit", no other follows for a while."""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from ...base.persistent.packed import PackedMap
-from ...runs.run import SETTLED, Failure, NodeState, backoff
-from .. import events as ev
-from ..execution.readiness import recounted, with_downs
-from ..proposals.evolve_versions import untried
-from ..state import RunState
-from ..steps.evolve_restarts import count_poll
+from hexdag_lab.core.base.persistent.packed import PackedMap
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
+from hexdag_lab.core.machine.proposals.evolve_versions import untried
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.evolve_restarts import count_poll
+from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, backoff
+
 from .state import Polls
 from .table import queue_of
 

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...runs.cases import CaseRecord
-from ...runs.model_calls import FREE
-from ...runs.ratings import CheckColumn
-from ...runs.run import backoff
-from ...runs.steps import StepPlace
-from .. import events as ev
-from ..budget.case_costs import RECENT_CASES, charge_stage, lower_limits
-from ..model_calls.evolve_calls import receipt_of, reservation_of
-from ..proposals.evolve_proposals import signature_used
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.budget.case_costs import RECENT_CASES, charge_stage, lower_limits
+from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, reservation_of
+from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.ratings import CheckColumn
+from hexdag_lab.core.runs.run import backoff
+from hexdag_lab.core.runs.steps import StepPlace
+
 from . import outages
 from .archive import cases_archived
 from .evolve_polls import poll_requested, poll_started

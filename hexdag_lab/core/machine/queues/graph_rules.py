@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from inspect import isasyncgenfunction, isgeneratorfunction
 
-from ...base.errors import Refused
-from ...base.wording import listed
-from ...dag.dag import Dag
-from ...dag.stages import QueueGraph, split_graph
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.stages import QueueGraph, split_graph
 
 RULE = "queue-graph"
 

@@ -7,16 +7,23 @@ from heapq import merge
 from itertools import chain, islice, takewhile
 from math import ceil
 
-from ...base.speedups import last_answer_to_all
-from ...dag.dag import Dag
-from ...dag.node import NodeSpec
-from ...runs.cases import CaseRecord
-from ...runs.run import RunStatus
-from ..budget.case_costs import affordable_cases, count_working, finishable_cases, lets_cases_go_on, unpaid_cases
-from ..execution.attempts import capable
-from ..execution.concurrency import is_serial
-from ..execution.leases import FULL_SECONDS, JOIN_SECONDS
-from ..state import RunState
+from hexdag_lab.core.base.speedups import last_answer_to_all
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.budget.case_costs import (
+    affordable_cases,
+    count_working,
+    finishable_cases,
+    lets_cases_go_on,
+    unpaid_cases,
+)
+from hexdag_lab.core.machine.execution.attempts import capable
+from hexdag_lab.core.machine.execution.concurrency import is_serial
+from hexdag_lab.core.machine.execution.leases import FULL_SECONDS, JOIN_SECONDS
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.run import RunStatus
+
 from .outages import max_fresh
 from .state import Walker
 from .table import graph_of, queue_of, records_of

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from ...runs.cases import CaseRecord
-from ...runs.run import backoff
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.run import backoff
+
 from .state import Outage, QueueState
 
 MAX_FAILED_IN_A_ROW = 10

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.errors import Refused
-from ...runs.cases import NewCase
-from ...runs.run import RunStatus
-from .. import events as ev
-from .. import messages as ms
-from ..step import Step
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.run import RunStatus
+
 from .commands import add_cases, refusal_for
 from .state import QueueState
 from .table import is_source, queue_of

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.errors import NotAllowed, Refused
-from ...runs.model_calls import CallSource, Grants
-from ...votes.agent import Role
-from .. import events as ev
-from .. import messages as ms
-from ..model_calls import grants
-from ..proposals import signatures
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls import grants
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.model_calls import CallSource, Grants
+from hexdag_lab.core.votes.agent import Role
+
 from .commands import refusal_for, why_unreachable
 from .table import queue_of
 

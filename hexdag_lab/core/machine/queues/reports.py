@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
-from ...runs.cases import WALKER, CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
-from ...runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
-from ...runs.steps import StepGrant, StepIntent, Wake
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..budget.item_limit import failure_before_stage
-from ..model_calls import grants
-from ..model_calls.paced_nodes import decide_pace
-from ..state import RunState
-from ..step import Step
-from ..steps import waits
-from ..steps.announced import REPLACED, drop, is_decided
-from ..steps.reports import decide_step, record_outcomes
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.item_limit import failure_before_stage
+from hexdag_lab.core.machine.model_calls import grants
+from hexdag_lab.core.machine.model_calls.paced_nodes import decide_pace
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps import waits
+from hexdag_lab.core.machine.steps.announced import REPLACED, drop, is_decided
+from hexdag_lab.core.machine.steps.reports import decide_step, record_outcomes
+from hexdag_lab.core.runs.cases import WALKER, CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, Wake
+
 from . import leases, walkers
 from .commands import drop_requests, end_case
 from .state import Walker

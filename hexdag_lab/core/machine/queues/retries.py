@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...base.errors import Refused
-from ...dag.node import NodeSpec
-from ...proposals.tool_call import EarlierCall
-from ...runs.cases import CaseRecord
-from ...runs.model_calls import FREE, CallReservation
-from ...runs.steps import StepIntent, StepPlace
-from ..state import RunState, Version
-from ..steps.passes import ScopePass
-from ..steps.record import StepEntry
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.state import RunState, Version
+from hexdag_lab.core.machine.steps.passes import ScopePass
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.proposals.tool_call import EarlierCall
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import FREE, CallReservation
+from hexdag_lab.core.runs.steps import StepIntent, StepPlace
+
 from .table import graph_of, leased_case, queue_of
 
 

@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.heap import Heap, pop, push
-from ...base.persistent.overlay import Overlay
-from ...base.persistent.packed import PackedMap
-from ...base.speedups import wide
-from ...runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
-from ...runs.ratings import CheckColumn, Rating
-from ...runs.run import Failure
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.heap import Heap, pop, push
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.packed import PackedMap
+from hexdag_lab.core.base.speedups import wide
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
+from hexdag_lab.core.runs.ratings import CheckColumn, Rating
+from hexdag_lab.core.runs.run import Failure
 
 KEYS_PER_PAGE = 1024  #: a new case copies only the last page
 

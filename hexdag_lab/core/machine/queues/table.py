@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...dag.stages import QueueGraph, split_graph
-from ...runs.cases import CaseRecord
-from ...runs.run import NodeRecord
-from ...runs.steps import StepPlace
-from ..state import RunState
-from ..steps.record import StepEntry
+from hexdag_lab.core.dag.stages import QueueGraph, split_graph
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.steps import StepPlace
+
 from .state import QueueState
 
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from ...runs.run import SETTLED, NodeState
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeState
+
 from .leases import waiting_versions
 from .state import LoadFailure
 from .table import graph_of, queue_of

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from ...runs.cases import WALKER
-from ...runs.steps import Wake
-from .. import effects as ef
-from .. import events as ev
-from ..step import Step
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.cases import WALKER
+from hexdag_lab.core.runs.steps import Wake
+
 from .state import Walker
 from .table import queue_of
 

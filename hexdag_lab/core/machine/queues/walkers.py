@@ -2,25 +2,26 @@
 
 from __future__ import annotations
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...dag.stages import source_parameters
-from ...runs.attempt import Input, StageTask, Task
-from ...runs.cases import KILLS_WORKERS, WALKER
-from ...runs.items import Each
-from ...runs.run import Failure, NodeRecord
-from ...runs.shards import MAX_LOSSES, ShardRole
-from ...runs.steps import EarlierSteps, StepOutcome, Wake
-from ...runs.worker import WorkerState
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..execution.attempts import task_of
-from ..execution.readiness import lacks
-from ..state import RunState
-from ..step import Step
-from ..steps.record import StepRecord
-from ..steps.waits import end_step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.stages import source_parameters
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempts import task_of
+from hexdag_lab.core.machine.execution.readiness import lacks
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.record import StepRecord
+from hexdag_lab.core.machine.steps.waits import end_step
+from hexdag_lab.core.runs.attempt import Input, StageTask, Task
+from hexdag_lab.core.runs.cases import KILLS_WORKERS, WALKER
+from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.run import Failure, NodeRecord
+from hexdag_lab.core.runs.shards import MAX_LOSSES, ShardRole
+from hexdag_lab.core.runs.steps import EarlierSteps, StepOutcome, Wake
+from hexdag_lab.core.runs.worker import WorkerState
+
 from . import leases
 from .commands import end_case
 from .events import WalkerChange

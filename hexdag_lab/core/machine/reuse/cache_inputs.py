@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from hashlib import sha256
 
-from ...dag.keys import KeyedInput, spec_key, under_first_scheme
-from ...dag.wiring import Wire
-from ...runs.inputs import taken_by_parameter
-from ...runs.reuse import Part, Recipe, recipe
-from ...runs.run import NodeRecord
-from ...runs.value import Kept
-from ..state import RunState
+from hexdag_lab.core.dag.keys import KeyedInput, spec_key, under_first_scheme
+from hexdag_lab.core.dag.wiring import Wire
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.inputs import taken_by_parameter
+from hexdag_lab.core.runs.reuse import Part, Recipe, recipe
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.value import Kept
 
 
 def given(state: RunState, name: str) -> list[tuple[str, Kept]]:

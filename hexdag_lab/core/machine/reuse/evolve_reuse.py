@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from ...base.persistent.overlay import Overlay
-from ...dag.dag import Dag
-from ...dag.keys import reusable
-from ...runs.reuse import UNUSED, Reuse
-from ...runs.run import NodeRecord, NodeState
-from .. import events as ev
-from ..execution.concurrency import queued
-from ..execution.readiness import recounted
-from ..state import RunState
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.keys import reusable
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.concurrency import queued
+from hexdag_lab.core.machine.execution.readiness import recounted
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.reuse import UNUSED, Reuse
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+
 from .cache_inputs import completed, recipe_of
 
 

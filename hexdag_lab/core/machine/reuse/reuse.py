@@ -9,17 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...base.frozen import FrozenDict
-from ...dag.dag import Dag
-from ...dag.keys import never_reused, reusable
-from ...runs import reuse
-from ...runs.run import NodeRecord, NodeState
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..queues.table import is_source
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.keys import never_reused, reusable
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.table import is_source
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs import reuse
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+
 from .cache_inputs import recipe_of
 
 

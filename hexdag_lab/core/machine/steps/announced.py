@@ -7,14 +7,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...runs.question import Ask
-from ...runs.steps import StepGrant, StepIntent
-from .. import events as ev
-from ..proposals.apply_proposal import MOVED, end
-from ..questions.questions import open_question
-from ..queues.table import version_at
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.proposals.apply_proposal import MOVED, end
+from hexdag_lab.core.machine.questions.questions import open_question
+from hexdag_lab.core.machine.queues.table import version_at
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent
+
 from .passes import ScopePass
 from .record import StepEntry, StepState
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.question import Question, find_repeated, same_question
-from ...runs.steps import StepGrant
-from ..questions.questions import answered, ask
+from hexdag_lab.core.machine.questions.questions import answered, ask
+from hexdag_lab.core.runs.question import Question, find_repeated, same_question
+from hexdag_lab.core.runs.steps import StepGrant
+
 from .announced import AnnouncedStep
 from .record import StepEntry
 from .replay_rules import Restart

@@ -6,8 +6,9 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Ask, Question
-from ...runs.steps import StepIntent, call_text
+from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Ask, Question
+from hexdag_lab.core.runs.steps import StepIntent, call_text
+
 from .passes import ScopePass, short_digest
 from .record import StepEntry
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ...runs.steps import EarlierSteps, is_keyed_scope
-from ...runs.value import Kept
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.steps import EarlierSteps, is_keyed_scope
+from hexdag_lab.core.runs.value import Kept
+
 from .record import ScopeRecord
 
 

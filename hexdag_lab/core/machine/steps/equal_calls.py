@@ -8,7 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import count
 
-from ...runs.steps import StepIntent, step_key
+from hexdag_lab.core.runs.steps import StepIntent, step_key
+
 from .passes import ScopePass
 from .record import StepEntry
 from .replay_rules import UNCHANGED

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ...base.codec import record
-from ...runs.steps import StepIntent, StepOutcome
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.steps import StepIntent, StepOutcome
+
 from .record import StepEntry, StepState
 
 

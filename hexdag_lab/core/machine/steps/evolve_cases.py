@@ -6,8 +6,9 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.state import RunState
+
 from . import events as ev
 from .evolve_steps import note_actor
 from .passes import ScopePass

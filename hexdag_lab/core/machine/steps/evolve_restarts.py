@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Literal
 
-from ...base.frozen import FrozenDict
-from ...dag.changeset import FROM_SCRATCH, Handling
-from ...runs.run import NodeState
-from .. import events as ev
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Handling
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+
 from .evolve_steps import drop_waits_of_ended
 from .record import PassProgress
 from .replay_rules import RestartCounts

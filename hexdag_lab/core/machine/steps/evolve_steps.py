@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any
 
-from ...runs.run import SETTLED, NodeState
-from .. import events as ev
-from ..execution.readiness import recounted, with_downs
-from ..state import RunState
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import SETTLED, NodeState
+
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
 from .reworded import may_repeat

@@ -6,10 +6,11 @@ from collections import defaultdict
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
-from ...runs.steps import EarlierSteps, StepOutcome
-from .. import events as ev
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.steps import EarlierSteps, StepOutcome
+
 from .passes import short_digest
 from .record import StepEntry
 from .replay_rules import RestartCounts

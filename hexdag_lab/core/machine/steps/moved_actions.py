@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...runs.run import NodeState
-from ...runs.steps import StepIntent, is_keyed_scope
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.steps import StepIntent, is_keyed_scope
+
 from .passes import ScopePass, code_of
 from .record import StepEntry
 

@@ -10,11 +10,12 @@ import json
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ...base.wording import counted, first_few
-from ...runs.question import Ask, Question
-from ...runs.steps import StepGrant, StepIntent, is_keyed_scope
-from .. import events as ev
-from ..state import RunState
+from hexdag_lab.core.base.wording import counted, first_few
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.question import Ask, Question
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, is_keyed_scope
+
 from .announced import AnnouncedStep
 from .moved_actions import actions_in, former_nodes
 from .same_cases import adopt_action

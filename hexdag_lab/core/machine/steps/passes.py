@@ -8,9 +8,10 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import NamedTuple
 
-from ...runs.steps import StepIntent, StepPlace
-from ..queues.table import leased_case, queue_of, waiting_steps
-from ..state import RunState
+from hexdag_lab.core.machine.queues.table import leased_case, queue_of, waiting_steps
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.steps import StepIntent, StepPlace
+
 from .record import NEW_SCOPE, Mark, PassId, PassProgress, ScopeRecord, StepEntry
 from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
 

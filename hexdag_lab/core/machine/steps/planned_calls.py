@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ...runs.steps import StepGrant
+from hexdag_lab.core.runs.steps import StepGrant
+
 from .record import StepEntry
 from .tool_calls import AnnouncedCall
 

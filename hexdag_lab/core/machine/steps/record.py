@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from typing import Any, Literal, NamedTuple
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...base.persistent.packed import PackedMap
-from ...base.speedups import wide
-from ...runs.action_diff import is_same_but_for_prose
-from ...runs.steps import StepIntent, StepOutcome
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.packed import PackedMap
+from hexdag_lab.core.base.speedups import wide
+from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
+from hexdag_lab.core.runs.steps import StepIntent, StepOutcome
+
 from .replay_rules import RestartCounts
 
 StepState = Literal["waiting", "running", "done", "raised", "unknown", "rejected", "dropped"]

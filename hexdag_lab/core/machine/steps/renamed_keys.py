@@ -9,10 +9,11 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 
-from ...base.wording import counted
-from ...runs.question import Ask
-from ...runs.steps import StepGrant, is_keyed_scope
-from .. import events as ev
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.runs.question import Ask
+from hexdag_lab.core.runs.steps import StepGrant, is_keyed_scope
+
 from .announced import PARK, AnnouncedStep, drop, is_decided
 from .earlier import later_stages
 from .other_scopes import SAME_CASES, answer_to, ask_whether_new, item_names

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import Literal, NamedTuple
 
-from ...base.codec import record
+from hexdag_lab.core.base.codec import record
 
 
 @record

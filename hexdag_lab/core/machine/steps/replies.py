@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...runs.model_calls import CallGrant, Grants
-from ...runs.shards import ItemLease
-from ...runs.steps import StepGrant
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..model_calls.paced_nodes import decide_pace
-from ..step import Step
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls.paced_nodes import decide_pace
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.model_calls import CallGrant, Grants
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.steps import StepGrant
 
 _OF_CASES = (ev.CasesAdded, ev.CasesLeased, ev.CasesMoved, ev.StageEnded, ev.CaseEnded)
 #: a busy map has many of these, and none of them ends an attempt or a wait

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from ...runs.run import NodeState
-from ...runs.shards import ItemLease
-from ...runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
-from .. import events as ev
-from .. import messages as ms
-from ..execution import maps, shards
-from ..model_calls import grants
-from ..proposals.apply_proposal import voters
-from ..proposals.kinds import rules_for
-from ..step import Step
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution import maps, shards
+from hexdag_lab.core.machine.model_calls import grants
+from hexdag_lab.core.machine.proposals.apply_proposal import voters
+from hexdag_lab.core.machine.proposals.kinds import rules_for
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.shards import ItemLease
+from hexdag_lab.core.runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
+
 from . import waits
 from .announced import AGAIN, REPLACED, AnnouncedStep, drop, grant_for
 from .asked_questions import AnnouncedQuestion

@@ -6,9 +6,10 @@ import json
 import re
 from typing import Any
 
-from ...proposals.tool_call import EarlierCall
-from ...runs.action_diff import MIN_WORDS, is_same_but_for_prose
-from ...runs.steps import StepIntent
+from hexdag_lab.core.proposals.tool_call import EarlierCall
+from hexdag_lab.core.runs.action_diff import MIN_WORDS, is_same_but_for_prose
+from hexdag_lab.core.runs.steps import StepIntent
+
 from .passes import ScopePass
 from .record import StepEntry
 

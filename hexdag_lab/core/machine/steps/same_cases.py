@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...runs.steps import StepGrant, StepOutcome
-from .. import events as ev
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.runs.steps import StepGrant, StepOutcome
+
 from .announced import AGAIN, AnnouncedStep
 from .moved_actions import are_both_keyed, root_in
 from .passes import ScopePass, short_digest

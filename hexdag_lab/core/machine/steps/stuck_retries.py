@@ -6,8 +6,9 @@ used up, the node gets as many again that do what `run.retry()` does: the model 
 
 from __future__ import annotations
 
-from ...runs.run import Failure
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import Failure
+
 from .record import StepEntry
 
 _OF_THE_NETWORK = frozenset({"ConnectionError", "TimeoutError"})  #: another answer of the model would not cure these

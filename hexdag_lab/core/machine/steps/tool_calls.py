@@ -9,16 +9,17 @@ import json
 from dataclasses import replace
 from hashlib import sha256
 
-from ...proposals.proposal import ProposalState
-from ...proposals.tool_call import EarlierCall, ProposedCall
-from ...runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
-from ...runs.result_metrics import is_hidden
-from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
-from ...runs.value import Kept
-from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
-from ..queues.retries import earlier_in_other_stage
-from ..queues.table import queue_of, records_of
-from ..state import RunState
+from hexdag_lab.core.machine.proposals.tool_votes import approvers, open_tool_vote, rejection_text
+from hexdag_lab.core.machine.queues.retries import earlier_in_other_stage
+from hexdag_lab.core.machine.queues.table import queue_of, records_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall
+from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
+from hexdag_lab.core.runs.result_metrics import is_hidden
+from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
+from hexdag_lab.core.runs.value import Kept
+
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .doubts import Doubt, ask_about, doubt_about, shared_question
 from .equal_calls import match_by_injected

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...base.safe_text import safe_line
-from ...base.wording import first_few
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import first_few
+
 from .record import PassProgress, StepRecord
 
 MAX_NAMED = 5  #: tools in a sentence

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
-from ...dag.changeset import Changeset
-from ...runs.run import NodeRecord
-from ...runs.steps import StepOutcome, Wake
-from ...runs.worker import WorkerState
-from .. import events as ev
-from .. import messages as ms
-from ..execution.attempt_failures import of_current_attempt
-from ..execution.run_control import move_now
-from ..execution.shards import wake
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempt_failures import of_current_attempt
+from hexdag_lab.core.machine.execution.run_control import move_now
+from hexdag_lab.core.machine.execution.shards import wake
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.steps import StepOutcome, Wake
+from hexdag_lab.core.runs.worker import WorkerState
+
 from .announced import drop, is_decided, withdraw_unawaited
 from .evolve_steps import has_ended
 from .passes import has_caller, restart_ahead

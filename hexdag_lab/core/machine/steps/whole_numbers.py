@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 
-from ...base.secrets import HIDDEN
-from ...runs.steps import StepIntent
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.runs.steps import StepIntent
+
 from .passes import ScopePass
 
 

@@ -8,17 +8,18 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ...base.errors import NotAllowed, Refused
-from ...dag.cells import CELLS
-from ...dag.changeset import Changeset
-from ...dag.regions import regions_in
-from ...runs.change_summary import FeatureChange, ModelChange
-from ...runs.experiment import ExperimentRecord
-from ...votes.agent import Role
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.regions import regions_in
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.change_summary import FeatureChange, ModelChange
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+from hexdag_lab.core.votes.agent import Role
+
 from .evolve_studies import study_of
 from .ranking import users_of
 from .state import StudyState

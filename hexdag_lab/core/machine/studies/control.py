@@ -7,17 +7,27 @@ from dataclasses import replace
 from math import isclose
 from statistics import stdev
 
-from ...base.wording import listed
-from ...dag.changeset import Changeset
-from ...evidence.digits import rounded, rounded_pair
-from ...runs.experiment import BASELINE, CONTROL, EXACT, ROUNDED, Control, ControlOutcome, ExperimentRecord, Fingerprint
-from ...runs.model_calls import AGAIN
-from ...runs.run import Failure, NodeState
-from ...runs.sandbox import explain_denials
-from ...studies.terms import StudyTerms
-from .. import events as ev
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.digits import rounded, rounded_pair
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import (
+    BASELINE,
+    CONTROL,
+    EXACT,
+    ROUNDED,
+    Control,
+    ControlOutcome,
+    ExperimentRecord,
+    Fingerprint,
+)
+from hexdag_lab.core.runs.model_calls import AGAIN
+from hexdag_lab.core.runs.run import Failure, NodeState
+from hexdag_lab.core.runs.sandbox import explain_denials
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .evolve_studies import study_of
 from .one_pass import allowed_new_answers, count_new_answers
 from .pacing import has_slow_folds

@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...base.errors import NotAllowed, Refused
-from ...base.frozen import FrozenDict
-from ...base.wording import listed, number, span
-from ...dag.changeset import Handling
-from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
-from ...runs.run import Failure, NodeState, RunStatus
-from ...studies.terms import MARK, THE_STUDY, describe_count, parent_of
-from ...votes.agent import Role
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..execution.pruning import has_pruned_inputs
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import listed, number, span
+from hexdag_lab.core.dag.changeset import Handling
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.pruning import has_pruned_inputs
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus
+from hexdag_lab.core.studies.terms import MARK, THE_STUDY, describe_count, parent_of
+from hexdag_lab.core.votes.agent import Role
+
 from .columns import denied_in
 from .evolve_studies import study_of
 from .experiments import advance, barred, end_finished, take_back

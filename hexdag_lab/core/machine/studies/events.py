@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ...runs.early_stop import EarlyStop
-from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
-from ...runs.planners import Planners
-from ...runs.run import Failure
-from ...runs.value import Kept
-from ...studies.plan_parts import HoldoutUses
-from ...studies.terms import RevisionRequest, StudyExtension, StudyTerms
-from ...votes.signed import Proof
-from ..event import Event
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.event import Event
+from hexdag_lab.core.runs.early_stop import EarlyStop
+from hexdag_lab.core.runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.planners import Planners
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
+from hexdag_lab.core.votes.signed import Proof
 
 
 @record

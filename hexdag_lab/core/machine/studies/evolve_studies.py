@@ -6,14 +6,15 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...dag.changeset import Changeset
-from ...evidence.study_note import StudyNote
-from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
-from ...runs.run import NodeState
-from .. import events as ev
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.experiment import BASELINE, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.run import NodeState
+
 from .ranking import beats_best, rank_again, update_excluded
 from .state import StudyState
 

@@ -4,22 +4,23 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
-from ...base.limits import long_reason
-from ...base.wording import listed
-from ...runs.change_summary import unfit_summary
-from ...runs.early_stop import EarlyStop
-from ...runs.experiment import BASELINE, STOPPED, Evaluation, ExperimentRecord
-from ...runs.run import Failure, NodeState
-from ...runs.sandbox import Measure
-from ...runs.value import Kept
-from ...votes.agent import Role
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..proposals import signatures
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import AlreadyDecided, DagError, NotAllowed, Refused
+from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.change_summary import unfit_summary
+from hexdag_lab.core.runs.early_stop import EarlyStop
+from hexdag_lab.core.runs.experiment import BASELINE, STOPPED, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.run import Failure, NodeState
+from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.votes.agent import Role
+
 from .columns import refuse_denied
 from .evolve_studies import is_built_in, study_of
 from .pacing import describe_stop, early_stop_of, with_limits

@@ -7,14 +7,15 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...base.codec import decode
-from ...base.wording import listed
-from ...evidence.finding import Finding, caution, doubt, failed, not_run, remark
-from ...evidence.row_changes import CostOfPass
-from ...runs.experiment import ExperimentRecord
-from ...runs.sandbox import Measure
-from ...studies.file_plan import FilePlan
-from ..state import RunState
+from hexdag_lab.core.base.codec import decode
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.evidence.finding import Finding, caution, doubt, failed, not_run, remark
+from hexdag_lab.core.evidence.row_changes import CostOfPass
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.core.studies.file_plan import FilePlan
+
 from .evolve_studies import study_of
 from .progress import Progress, progress
 

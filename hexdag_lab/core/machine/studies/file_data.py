@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from ...dag.cells import CELLS, has_regions
-from ...proposals.proposal import Proposal
-from ...runs.run import RunStatus
-from .. import events as ev
-from .. import messages as ms
-from ..execution import pruning
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution import pruning
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.run import RunStatus
+
 from .opening import opened, openings, runs_after_approval, terms_of
 
 

@@ -7,17 +7,18 @@ from math import hypot, sqrt
 from statistics import mean
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.wording import listed
-from ...evidence.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
-from ...evidence.finding import Finding, caution, not_run, passed, worst_first
-from ...evidence.row_changes import ChangedRow, CostOfPass, RowChanges, row_changes
-from ...evidence.verdict_rule import MeasuredChange, rule_on, verdict_of
-from ...runs.experiment import BASELINE, ExperimentRecord
-from ...runs.metrics import named_direction
-from ...runs.sandbox import Measure
-from ..model_calls.passes import cost_of
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.evidence.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
+from hexdag_lab.core.evidence.finding import Finding, caution, not_run, passed, worst_first
+from hexdag_lab.core.evidence.row_changes import ChangedRow, CostOfPass, RowChanges, row_changes
+from hexdag_lab.core.evidence.verdict_rule import MeasuredChange, rule_on, verdict_of
+from hexdag_lab.core.machine.model_calls.passes import cost_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.runs.metrics import named_direction
+from hexdag_lab.core.runs.sandbox import Measure
+
 from .columns import columns_by_step
 from .control import FIRST_RUN, describe_control, spread_of
 from .evolve_studies import study_of

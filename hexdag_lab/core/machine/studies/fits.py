@@ -10,18 +10,19 @@ from __future__ import annotations
 from statistics import mean, stdev
 from typing import NamedTuple
 
-from ...base.canon import hash_of
-from ...dag.node import SOURCE
-from ...evidence.digits import rounded_pair
-from ...evidence.finding import Finding
-from ...runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
-from ...runs.model_calls import AGAIN
-from ...runs.run import NodeState
-from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
-from ...studies.terms import StudyTerms
-from ..model_calls.passes import too_many_failures
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.canon import hash_of
+from hexdag_lab.core.dag.node import SOURCE
+from hexdag_lab.core.evidence.digits import rounded_pair
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.machine.model_calls.passes import too_many_failures
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.model_calls import AGAIN
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .control import FIRST_RUN, describe_change, differing_node, differs_on_same_answers, reuses_output, sentence
 from .evolve_studies import study_of
 from .experiments import OVER_BUDGET

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ...dag.dag import Dag
-from ...runs.metrics import Direction, better, named_direction
-from ...runs.sandbox import MIN_DIFFERENCES, Measure
-from ...studies.terms import StudyTerms
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.runs.metrics import Direction, better, named_direction
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES, Measure
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .scope import holdout_counts
 
 

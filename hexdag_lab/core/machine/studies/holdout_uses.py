@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from ...evidence.verdict_rule import FIRST_USES, confidence_for
-from ...runs.experiment import BASELINE, ExperimentRecord
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES, confidence_for
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+
 from .evolve_studies import study_of
 from .file_checks import file_checks
 

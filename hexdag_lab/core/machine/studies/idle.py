@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ..state import RunState
+from hexdag_lab.core.machine.state import RunState
+
 from .evolve_studies import study_of
 from .experiments import CONTROL_FAILED, barred, halted
 

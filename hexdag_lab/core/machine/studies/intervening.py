@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from ...base.errors import NotAllowed, Refused
-from ...base.limits import long_reason
-from ...base.wording import listed
-from ...runs.experiment import BASELINE, STOPPED, ExperimentRecord
-from ...runs.run import Failure
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
+from hexdag_lab.core.runs.run import Failure
+
 from .columns import denied_in
 from .ending import may_end
 from .evolve_studies import study_of

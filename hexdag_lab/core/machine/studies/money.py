@@ -8,18 +8,19 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from ...base.wording import counted
-from ...runs.model_calls import FREE, CallGrant, CallSource, dollars
-from ...studies.terms import parent_of
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..model_calls import grants
-from ..model_calls.amounts import amount_of
-from ..model_calls.grants import CallLimit
-from ..state import RunState
-from ..step import Step
-from ..steps.replies import reply_to_report
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.model_calls import grants
+from hexdag_lab.core.machine.model_calls.amounts import amount_of
+from hexdag_lab.core.machine.model_calls.grants import CallLimit
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.replies import reply_to_report
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallSource, dollars
+from hexdag_lab.core.studies.terms import parent_of
+
 from .evolve_studies import study_of
 from .state import MAX_RESERVED_SHARE, StudyState
 

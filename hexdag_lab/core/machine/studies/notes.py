@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from ...evidence.study_note import StudyNote
-from ...runs.experiment import ExperimentRecord
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+
 from .state import StudyState
 
 MAX_PASSED_ON = 30  #: notes in a proposal, or for the file's next study

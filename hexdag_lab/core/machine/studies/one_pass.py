@@ -7,11 +7,12 @@ recorded answers. That is free, and it also gives each call that has failed a se
 
 from __future__ import annotations
 
-from ...dag.code.source.text_nodes import is_text
-from ...dag.node import SOURCE
-from ...runs.experiment import ExperimentRecord
-from ..model_calls.passes import NodePass, pass_of_attempt
-from ..state import RunState
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.node import SOURCE
+from hexdag_lab.core.machine.model_calls.passes import NodePass, pass_of_attempt
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+
 from .evolve_studies import study_of
 from .progress import Progress
 

@@ -5,25 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ...base.frozen import FrozenDict
-from ...dag.cells import CELLS, Prompts
-from ...dag.conflict import Conflict
-from ...dag.regions import changed_regions
-from ...evidence.evidence import Evidence
-from ...proposals.proposal import Check, Proposal, ProposalState
-from ...runs.reuse import Made
-from ...runs.run import NodeRecord, NodeState, Outcome
-from ...runs.value import Kept
-from ...studies.plan_parts import ModelFacts
-from ...studies.terms import Basis, StudyExtension, StudyTerms, is_study, parent_of
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..execution.pruning import has_pruned_inputs
-from ..explain.outdated import why_outdated
-from ..state import RunState
-from ..step import Step
-from ..steps.inheritance import actions_to_inherit
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.cells import CELLS, Prompts
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.dag.regions import changed_regions
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.pruning import has_pruned_inputs
+from hexdag_lab.core.machine.explain.outdated import why_outdated
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.inheritance import actions_to_inherit
+from hexdag_lab.core.proposals.proposal import Check, Proposal, ProposalState
+from hexdag_lab.core.runs.reuse import Made
+from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.plan_parts import ModelFacts
+from hexdag_lab.core.studies.terms import Basis, StudyExtension, StudyTerms, is_study, parent_of
+
 from .planners import planners_of
 from .progress import NEVER, key_of
 from .scope import chain, needed, unfit_graph

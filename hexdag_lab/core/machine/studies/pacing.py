@@ -10,13 +10,14 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
-from ...base.wording import span
-from ...runs.early_stop import EarlyStop, FirstFoldRule
-from ...runs.experiment import BASELINE, CONTROL, STOPPED, ExperimentRecord
-from ...runs.run import Failure, NodeState
-from ...runs.value import Kept
-from ...studies.terms import StudyTerms
-from .. import messages as ms
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldRule
+from hexdag_lab.core.runs.experiment import BASELINE, CONTROL, STOPPED, ExperimentRecord
+from hexdag_lab.core.runs.run import Failure, NodeState
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .state import StudyState
 
 MAX_SHARE = 1 / 3  #: of the time that is left, for one candidate

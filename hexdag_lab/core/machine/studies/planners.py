@@ -8,18 +8,19 @@ from __future__ import annotations
 
 import re
 
-from ...base.frozen import FrozenDict
-from ...base.secrets import HIDDEN
-from ...dag.code.secrets import masked
-from ...dag.code.source.text_nodes import full_source, is_text
-from ...dag.dag import Dag
-from ...dag.formats.spec_data import spec_from_data, spec_to_data
-from ...dag.node import TEXT_PARAMS, NodeSpec
-from ...proposals.proposal import Proposal, ProposalState
-from ...runs.attempt import content_of
-from ...runs.planners import PlannerNode, Planners
-from ...studies.terms import StudyTerms
-from ..state import RunState
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.text_nodes import full_source, is_text
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.formats.spec_data import spec_from_data, spec_to_data
+from hexdag_lab.core.dag.node import TEXT_PARAMS, NodeSpec
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.runs.attempt import content_of
+from hexdag_lab.core.runs.planners import PlannerNode, Planners
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .withheld import holdout_only
 
 _READS_GRAPH = re.compile(r"\.dag\b")

@@ -5,27 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...base.persistent.overlay import Overlay
-from ...base.wording import counted
-from ...dag.dag import Dag, Entry
-from ...dag.keys import KeyedInput, action_key, spec_key
-from ...runs.attempt import Task
-from ...runs.early_stop import FirstFoldRule
-from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
-from ...runs.files import PATTERNS
-from ...runs.inputs import taken
-from ...runs.model_calls import CallSettings
-from ...runs.run import Failure, NodeRecord, NodeState
-from ...runs.sandbox import Confined, Denial, Measure, ScoreComparison
-from ...runs.value import Kept
-from ...runs.worker import needed_memory
-from .. import effects as ef
-from .. import events as ev
-from ..execution.attempts import task_of
-from ..execution.readiness import lacks
-from ..state import RunState
-from ..step import Step
-from ..steps.inheritance import steps_for_sandbox
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.dag import Dag, Entry
+from hexdag_lab.core.dag.keys import KeyedInput, action_key, spec_key
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.execution.attempts import task_of
+from hexdag_lab.core.machine.execution.readiness import lacks
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.inheritance import steps_for_sandbox
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.early_stop import FirstFoldRule
+from hexdag_lab.core.runs.experiment import BASELINE, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.files import PATTERNS
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.model_calls import CallSettings
+from hexdag_lab.core.runs.run import Failure, NodeRecord, NodeState
+from hexdag_lab.core.runs.sandbox import Confined, Denial, Measure, ScoreComparison
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import needed_memory
+
 from .evolve_studies import study_of
 from .pacing import first_fold_rule, reference_of, seconds_left_for
 from .withheld import holdout_only

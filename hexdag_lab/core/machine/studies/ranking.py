@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+
 from .state import StudyState
 
 

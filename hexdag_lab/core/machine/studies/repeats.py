@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...dag.changeset import Changeset, NodeChange
-from ...dag.dag import Dag
-from ...dag.forms import form_of
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.forms import form_of
 
 
 def code_key(dag: Dag, changeable: Iterable[str]) -> str:

@@ -7,16 +7,17 @@ from __future__ import annotations
 
 from math import ceil
 
-from ...base.wording import listed
-from ...evidence.digits import rounded_pair
-from ...proposals.proposal import Proposal, ProposalState
-from ...studies.terms import RevisionRequest, StudyExtension, StudyTerms, parent_of
-from ...votes.ballot import Choice
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.evidence.digits import rounded_pair
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms, parent_of
+from hexdag_lab.core.votes.ballot import Choice
+
 from .evolve_studies import study_of
 from .opening import extend_study, extension_checks, extensions_of
 from .state import StudyState

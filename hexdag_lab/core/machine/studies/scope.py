@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from ...base.errors import NotAllowed, Refused
-from ...base.wording import listed
-from ...dag.changeset import Changeset
-from ...dag.code.source.text_nodes import is_text
-from ...dag.dag import Dag, unbound_params
-from ...runs.inputs import taken
-from ...runs.value import Kept
-from ...studies.terms import StudyTerms
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.dag import Dag, unbound_params
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.terms import StudyTerms
+
 from .withheld import Withheld
 
 

@@ -6,10 +6,10 @@ import ast
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ...dag.cells import statements_of
-from ...dag.regions import RegionKey
-from ...evidence.finding import Finding
-from ...studies.plan_parts import ModelFacts
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.regions import RegionKey
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.studies.plan_parts import ModelFacts
 
 
 def is_about_seed_of(finding: Finding, model: ModelFacts) -> bool:

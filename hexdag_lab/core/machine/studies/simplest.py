@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ...dag.changeset import Changeset
-from ...runs.experiment import BASELINE, ExperimentRecord
-from ..explain.diffs import change_diff
-from ..state import RunState
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.explain.diffs import change_diff
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+
 from .evolve_studies import study_of
 
 

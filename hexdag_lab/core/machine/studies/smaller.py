@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from ...base.errors import NotAllowed, Refused
-from ...base.limits import long_reason
-from ...runs.change_summary import unfit_summary
-from ...runs.experiment import ExperimentRecord
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.limits import long_reason
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.change_summary import unfit_summary
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+
 from .evolve_studies import study_of
 from .experiments import barred, unfit_change
 from .ranking import struck_out

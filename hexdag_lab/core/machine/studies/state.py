@@ -5,15 +5,15 @@ from __future__ import annotations
 from math import inf
 from typing import NamedTuple
 
-from ...base.frozen import FrozenDict
-from ...base.persistent.overlay import Overlay
-from ...dag.cells import CELLS
-from ...dag.regions import tidying_in
-from ...evidence.study_note import StudyNote
-from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
-from ...runs.planners import Planners
-from ...studies.plan_parts import HoldoutUses
-from ...studies.terms import RevisionRequest, StudyTerms
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import tidying_in
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.planners import Planners
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
 #: For a verdict, her holdout is predicted twice as it is, and once each with reshuffled labels, in another order, and

@@ -6,14 +6,15 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from ...base.errors import Refused
-from ...studies.terms import parent_of
-from ...votes.agent import Seat
-from .. import events as ev
-from .. import messages as ms
-from ..execution.attempts import pool_changed
-from ..step import Step
-from ..steps.inheritance import inherit
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempts import pool_changed
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.inheritance import inherit
+from hexdag_lab.core.studies.terms import parent_of
+from hexdag_lab.core.votes.agent import Seat
+
 from . import columns, ending, experiments, file_data, holdout_uses, intervening, money, team
 from .control import advance_control
 from .evolve_studies import study_of

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection
 from fractions import Fraction
 
-from ...base.errors import NotAllowed, Refused
-from ...evidence.study_note import StudyNote
-from ...runs.experiment import BASELINE, ExperimentRecord
-from ...votes.agent import Role
-from .. import events as ev
-from .. import messages as ms
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.evidence.study_note import StudyNote
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import BASELINE, ExperimentRecord
+from hexdag_lab.core.votes.agent import Role
+
 from .ending import may_end, watch_limits
 from .evolve_studies import study_of
 from .experiments import barred, closed

@@ -10,13 +10,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...base.frozen import FrozenDict
-from ...dag.cells import CELLS
-from ...dag.regions import tidying_in, with_tidying
-from ...runs.experiment import ExperimentRecord
-from .. import events as ev
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.core.dag.regions import tidying_in, with_tidying
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.experiment import ExperimentRecord
+
 from .evolve_studies import study_of
 from .file_checks import checks_progress, file_checks
 from .simplest import changed_lines

@@ -7,16 +7,16 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
 
-from ...dag.code.display.hidden import Hidden, withheld
-from ...dag.code.proposed_text.reach import NameGraph
-from ...dag.code.source.definitions import Definition, GlobalName
-from ...dag.code.source.literals import literal
-from ...dag.code.source.text_nodes import own_params
-from ...dag.dag import Dag
-from ...dag.node import part_of
-from ...dag.structure.levels import reached
-from ...runs.inputs import taken
-from ...runs.value import Kept
+from hexdag_lab.core.dag.code.display.hidden import Hidden, withheld
+from hexdag_lab.core.dag.code.proposed_text.reach import NameGraph
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
+from hexdag_lab.core.dag.code.source.literals import literal
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import part_of
+from hexdag_lab.core.dag.structure.levels import reached
+from hexdag_lab.core.runs.inputs import taken
+from hexdag_lab.core.runs.value import Kept
 
 _COMMON = frozenset({"", "None", "True", "False", "0", "1", "{}", "[]", "()"})  #: values that tell nothing
 

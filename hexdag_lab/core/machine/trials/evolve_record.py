@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from ...runs.items import NO_ITEMS
-from ...runs.model_calls import CallReservation
-from ...runs.steps import StepPlace
-from .. import events as ev
-from ..state import RunState
-from ..steps.record import ScopeRecord
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import ScopeRecord
+from hexdag_lab.core.runs.items import NO_ITEMS
+from hexdag_lab.core.runs.model_calls import CallReservation
+from hexdag_lab.core.runs.steps import StepPlace
+
 from .record import TrialRecord
 
 

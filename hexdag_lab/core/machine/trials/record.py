@@ -5,15 +5,15 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import NamedTuple
 
-from ...base.codec import record
-from ...base.field_types import check_nested
-from ...base.frozen import FrozenDict
-from ...dag.changeset import Changeset
-from ...dag.node import NodeSpec
-from ...runs.items import ItemChoice, ItemRecord
-from ...runs.run import NodeRecord
-from ...runs.steps import StepOutcome
-from ..steps.record import StepRecord
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.field_types import check_nested
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.machine.steps.record import StepRecord
+from hexdag_lab.core.runs.items import ItemChoice, ItemRecord
+from hexdag_lab.core.runs.run import NodeRecord
+from hexdag_lab.core.runs.steps import StepOutcome
 
 
 @record

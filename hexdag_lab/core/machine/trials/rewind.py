@@ -8,11 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...runs.model_calls import FREE, CallIntent, CallReservation
-from ...runs.question import same_question
-from ...runs.steps import StepGrant, StepIntent, StepPlace
-from ..state import RunState
-from ..steps.record import StepEntry
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.runs.model_calls import FREE, CallIntent, CallReservation
+from hexdag_lab.core.runs.question import same_question
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace
+
 from .evolve_record import trial_of
 from .record import Rewind
 

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.items import MAX_DENIED
-from ...runs.model_calls import CallGrant
-from ...runs.run import NodeState
-from ...runs.steps import StepGrant, StepIntent, StepOutcome
-from .. import events as ev
-from .. import messages as ms
-from ..execution.maps import failure_of_wrong_key
-from ..model_calls import grants
-from ..step import Step
-from ..steps.record import StepEntry
-from ..steps.replies import reply_to_report
-from ..steps.tool_calls import decide_in_trial
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.maps import failure_of_wrong_key
+from hexdag_lab.core.machine.model_calls import grants
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.steps.replies import reply_to_report
+from hexdag_lab.core.machine.steps.tool_calls import decide_in_trial
+from hexdag_lab.core.runs.items import MAX_DENIED
+from hexdag_lab.core.runs.model_calls import CallGrant
+from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepOutcome
+
 from .evolve_record import trial_of
 from .rewind import RewoundPass, is_outermost
 from .trials import fail

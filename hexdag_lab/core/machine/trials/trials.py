@@ -11,29 +11,30 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ...base.errors import AlreadyDecided, NotAllowed, Refused
-from ...dag.conflict import Conflict
-from ...proposals.proposal import ProposalState
-from ...proposals.tool_call import only_by_its_node
-from ...runs.attempt import Task
-from ...runs.budget import Budget
-from ...runs.reuse import Made
-from ...runs.run import SETTLED, Failure, NodeState, Trial, Tried
-from ...votes.agent import Role
-from ...votes.ballot import Ballot, Choice
-from ...votes.policies.people import opinion_of
-from ...votes.policy import Verdict
-from .. import effects as ef
-from .. import events as ev
-from .. import messages as ms
-from ..budget.item_costs import expected_cost
-from ..evolve import evolve, replayed
-from ..execution.attempts import task_of
-from ..execution.lost_results import lost
-from ..proposals import signatures
-from ..queues.table import is_stage
-from ..state import RunState
-from ..step import Step
+from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused
+from hexdag_lab.core.dag.conflict import Conflict
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.budget.item_costs import expected_cost
+from hexdag_lab.core.machine.evolve import evolve, replayed
+from hexdag_lab.core.machine.execution.attempts import task_of
+from hexdag_lab.core.machine.execution.lost_results import lost
+from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.proposals.tool_call import only_by_its_node
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.reuse import Made
+from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, Trial, Tried
+from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import opinion_of
+from hexdag_lab.core.votes.policy import Verdict
+
 from .record import WHOLE_PROPOSAL, TrialPlan
 from .rewind import RewoundPass
 

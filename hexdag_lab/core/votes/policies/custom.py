@@ -11,8 +11,8 @@ from fractions import Fraction
 from math import inf
 from typing import Any
 
-from ...base.codec import is_known, record
-from ..policy import Ballots, Electorate, Opinion, Policy, Verdict
+from hexdag_lab.core.base.codec import is_known, record
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 
 _LOADED: dict[str, Policy] = {}  #: by the hash of their code
 

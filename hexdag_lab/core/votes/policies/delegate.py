@@ -7,11 +7,12 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ..agent import Seat, weight_of
-from ..ballot import Ballot, Choice
-from ..policy import Ballots, Electorate, Opinion, Policy, WrappingPolicy
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.votes.agent import Seat, weight_of
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, WrappingPolicy
+
 from .weights import ORCHESTRATORS, roles, voting_weight
 
 MAX_LINKS = 3  #: from a voter over her delegate's delegates to the one whose ballot counts

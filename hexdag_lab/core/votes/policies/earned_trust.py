@@ -7,10 +7,11 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
-from ...base.codec import record
-from ..agent import Role, Seat, weight_of
-from ..ballot import Ballot, Choice
-from ..policy import Ballots, Electorate, Opinion, Policy, Verdict
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.votes.agent import Role, Seat, weight_of
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
+
 from .people import HumanApproval
 from .weights import Majority
 

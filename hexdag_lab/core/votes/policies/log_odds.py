@@ -7,11 +7,12 @@ from fractions import Fraction
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from ...base.codec import record
-from ..agent import weight_of
-from ..ballot import Choice
-from ..policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
-from ..trust import milli_log
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.votes.agent import weight_of
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
+from hexdag_lab.core.votes.trust import milli_log
+
 from .weights import ORCHESTRATORS, has_vote, roles
 
 

@@ -8,11 +8,11 @@ from fractions import Fraction
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from ...base.codec import record
-from ...base.frozen import FrozenDict
-from ..agent import weight_of
-from ..ballot import Choice
-from ..policy import (
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.votes.agent import weight_of
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policy import (
     Ballots,
     Both,
     Deadline,
@@ -26,6 +26,7 @@ from ..policy import (
     waiting_for,
     with_progress,
 )
+
 from .weights import ORCHESTRATORS, has_vote
 
 OWNER = "owner"  #: means the lab's owner, wherever an agent can be named

@@ -6,7 +6,8 @@ from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import Any, Literal
 
-from ..policy import Deadline, Policy, rules_in
+from hexdag_lab.core.votes.policy import Deadline, Policy, rules_in
+
 from .earned_trust import EarnedTrust
 from .people import OWNER, HumanApproval, OwnerDecides, Owners, Veto
 from .weights import Quorum, Supermajority

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ..ballot import OBJECTIONS, Choice
-from ..policy import (
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Choice
+from hexdag_lab.core.votes.policy import (
     Ballots,
     Deadline,
     Electorate,
@@ -17,6 +17,7 @@ from ..policy import (
     rules_in,
     waiting_for,
 )
+
 from .earned_trust import EarnedTrust
 from .people import HumanApproval, OwnerDecides, PersonForRisk, first_answer, needs_owner
 

@@ -9,10 +9,10 @@ from collections.abc import Iterable
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
-from ...base.codec import record
-from ..agent import Role, Seat, weight_of
-from ..ballot import Choice
-from ..policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
+from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.votes.agent import Role, Seat, weight_of
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict, waiting_for
 
 
 class _Count(NamedTuple):

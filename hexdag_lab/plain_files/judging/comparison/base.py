@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from ....core.evidence.file_check import BaseComparison
-from ....core.studies.plan_parts import HoldoutUses
-from ...source.bases.base_code import BaseCode
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
 
 
 class EarlierChecks(Protocol):

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cached_property
 
-from ....core.base.errors import Refused
-from ....core.base.wording import counted
-from ...rows.labels import RowNumbers, are_equal
-from ..version_runs.process import BaseSplit, FirstScore, VersionJob
-from ..version_runs.scored_run import GIVEN, PredictedRows, ScoredRun, Stage
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.plain_files.judging.version_runs.process import BaseSplit, FirstScore, VersionJob
+from hexdag_lab.plain_files.judging.version_runs.scored_run import GIVEN, PredictedRows, ScoredRun, Stage
+from hexdag_lab.plain_files.rows.labels import RowNumbers, are_equal
+
 from .copies import RowPair, find_copies, without
 from .other_rows import MAX_LOST_SHARE, RowMatch, with_lost_rows
 from .version_results import VersionResults

@@ -14,13 +14,13 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from ....core.dag.cells import Place, statements_of
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.syntax import Function, ImportStatement, name_nodes
-from ...source.bases.base_code import BaseCode
-from ...source.cells import PlainFile
-from ..version_runs.code_facts import header_of, statement_hash
-from ..version_runs.scored_run import CodeFacts
+from hexdag_lab.core.dag.cells import Place, statements_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, name_nodes
+from hexdag_lab.plain_files.judging.version_runs.code_facts import header_of, statement_hash
+from hexdag_lab.plain_files.judging.version_runs.scored_run import CodeFacts
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.plain_files.source.cells import PlainFile
 
 Aspect = Literal["rows", "labels", "metric", "printed", "leak"]
 

@@ -7,13 +7,14 @@ from contextlib import ExitStack
 from dataclasses import replace
 from typing import NamedTuple
 
-from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.verdict_rule import FIRST_USES
-from ....file_changes.history.settings import UNKNOWN, FileSettings
-from ...source.bases.base_code import BaseCode
-from ..first_stage import CheckedFile, PlannedFile, Reporter
-from ..version_runs.process import FirstScore, VersionJob, is_filtered_by_label
-from ..version_runs.scored_run import Stage
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
+from hexdag_lab.file_changes.history.settings import UNKNOWN, FileSettings
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile, PlannedFile, Reporter
+from hexdag_lab.plain_files.judging.version_runs.process import FirstScore, VersionJob, is_filtered_by_label
+from hexdag_lab.plain_files.judging.version_runs.scored_run import Stage
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .base import NO_SERIES, Compared, EarlierChecks, Series
 from .edit import EditComparison
 from .kept_results import KeptResults

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from ...rows.labels import Array
-from ..version_runs.scored_run import PredictedRows, ScoredRun
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun
+from hexdag_lab.plain_files.rows.labels import Array
 
 MIN_OTHER_ROWS = 20  #: with fewer, the copies are all that there is to compare
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ....core.base.errors import Refused
-from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.finding import Finding
-from ....core.evidence.keep_rule import KeepReason
-from ....core.evidence.verdict_rule import SAME_PREDICTIONS
-from ...rows.scorers import Scorer
-from ..first_stage import PlannedFile
-from ..version_runs.disturbed_runs import ScorePlaces
-from ..version_runs.process import DEPENDS_ON_LABELS, rows_of_folds
-from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.keep_rule import KeepReason
+from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.plain_files.judging.first_stage import PlannedFile
+from hexdag_lab.plain_files.judging.version_runs.disturbed_runs import ScorePlaces
+from hexdag_lab.plain_files.judging.version_runs.process import DEPENDS_ON_LABELS, rows_of_folds
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from hexdag_lab.plain_files.rows.scorers import Scorer
+
 from .evaluation import ENDS_WITH_3, has_edited_only_seeds, is_same_metric, is_same_random_model
 from .mistakes import explain_loss, explain_mistake, fails_newly
 from .pairing import pair_test_rows

@@ -5,12 +5,13 @@ from __future__ import annotations
 from math import isclose
 from typing import NamedTuple
 
-from ....core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
-from ....file_changes.history.code import statement_keys
-from ...rows.labels import are_equal
-from ...running.first_run.her_number import NEGLIGIBLE, TOLERANCE
-from ...source.bases.base_code import BaseCode
-from ..version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
+from hexdag_lab.core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
+from hexdag_lab.file_changes.history.code import statement_keys
+from hexdag_lab.plain_files.judging.version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
+from hexdag_lab.plain_files.rows.labels import are_equal
+from hexdag_lab.plain_files.running.first_run.her_number import NEGLIGIBLE, TOLERANCE
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .changed_line import Aspect
 from .pairing import pair_test_rows
 

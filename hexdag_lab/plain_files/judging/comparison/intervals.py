@@ -11,13 +11,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.base.errors import Refused, SchemaError
-from ....worker.scores.score import Score, ordered_score, score
-from ...rows.labels import Array
-from ...rows.scorers import MetricFunction, Scorer
-from ...running.confinement.child import Sender, cell_process
-from ...running.confinement.warm_parent import warm_parent
-from ..version_runs.scored_run import PredictedRows
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.rows.scorers import MetricFunction, Scorer
+from hexdag_lab.plain_files.running.confinement.child import Sender, cell_process
+from hexdag_lab.plain_files.running.confinement.warm_parent import warm_parent
+from hexdag_lab.worker.scores.score import Score, ordered_score, score
+
 from .verdict import EditVerdict, PairedScores, judge, judge_total
 
 MAX_AVERAGED_FOLDS = 30  #: more are so small that they are scored as one

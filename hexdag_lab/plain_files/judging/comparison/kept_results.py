@@ -8,15 +8,16 @@ from collections.abc import Mapping
 from hashlib import sha256
 from pathlib import Path
 
-from ....core.runs.files import Files, Site, Stamp
-from ....file_changes.history.code import statement_keys
-from ....file_changes.history.settings import FileSettings, name_of, text_of
-from ....worker.files.stamps import Disk
-from ....worker.files.watch import FileRead, stamps_of
-from ...source.bases.base_code import BaseCode
-from ...source.conditions import conditions_of
-from ..first_stage import CheckedFile
-from ..version_runs.scored_run import ScoredRun, read_scored_run
+from hexdag_lab.core.runs.files import Files, Site, Stamp
+from hexdag_lab.file_changes.history.code import statement_keys
+from hexdag_lab.file_changes.history.settings import FileSettings, name_of, text_of
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile
+from hexdag_lab.plain_files.judging.version_runs.scored_run import ScoredRun, read_scored_run
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.plain_files.source.conditions import conditions_of
+from hexdag_lab.worker.files.stamps import Disk
+from hexdag_lab.worker.files.watch import FileRead, stamps_of
+
 from .base import EarlierChecks
 
 FORMAT = 4  #: of a result. With another, nothing that was kept is used

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from ....core.evidence.digits import rounded_as_printed
-from ....core.evidence.file_check import MainScore
-from ....core.evidence.finding import Finding, first_mistake
-from ..version_runs.scored_run import MetricFacts
+from hexdag_lab.core.evidence.digits import rounded_as_printed
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import Finding, first_mistake
+from hexdag_lab.plain_files.judging.version_runs.scored_run import MetricFacts
 
 MAX_LOSS_WITHOUT_INTERVAL = 0.1  #: of the score
 

@@ -11,11 +11,19 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...rows.arrangement import Fold
-from ...rows.labels import Array, RowNumbers, are_equal
-from ...rows.rows import are_among, combined
-from ..version_runs.lost_rows import BaseRows
-from ..version_runs.scored_run import GIVEN, SUBSCRIPTS, UNKNOWN, PredictedRows, ScoredRun, SplitRecord
+from hexdag_lab.plain_files.judging.version_runs.lost_rows import BaseRows
+from hexdag_lab.plain_files.judging.version_runs.scored_run import (
+    GIVEN,
+    SUBSCRIPTS,
+    UNKNOWN,
+    PredictedRows,
+    ScoredRun,
+    SplitRecord,
+)
+from hexdag_lab.plain_files.rows.arrangement import Fold
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_equal
+from hexdag_lab.plain_files.rows.rows import are_among, combined
+
 from .pairing import MIN_SHARED_ROWS, number_repeats
 
 MAX_LOST_SHARE = 0.02

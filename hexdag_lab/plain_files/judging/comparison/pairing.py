@@ -8,9 +8,9 @@ from typing import Literal
 import numpy as np
 import pandas as pd
 
-from ....worker.scores.row_hashes import mixed
-from ...rows.labels import Array, RowNumbers, are_alike, are_equal, codes_of
-from ..version_runs.scored_run import PredictedRows, ScoredRun
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_alike, are_equal, codes_of
+from hexdag_lab.worker.scores.row_hashes import mixed
 
 #: Labels that change this often from row to row are not the same on other rows, as sorted classes may be.
 MIN_LABEL_CHANGES = 20

@@ -8,24 +8,31 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import NamedTuple
 
-from ....core.base.codec import encode
-from ....core.base.errors import Refused
-from ....core.evidence.finding import Finding, findings_in, not_run
-from ...facts.recorded_run import RecordedRun
-from ...facts.variant import Variant
-from ...probes import run_probes
-from ...probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of, is_stable_under
-from ...probes.saved_model import ModelSave, why_not_saved
-from ...rows.labels import Array, are_equal
-from ...rows.scorers import Scorer
-from ...running.confinement.child import Sender
-from ...running.confinement.isolation import Isolation
-from ...running.replay.replay import prepare_process
-from ...source.bases.base_code import BaseCode
-from ..reruns import Reruns
-from ..version_runs.disturbed_runs import DisturbedRuns, ScorePlaces
-from ..version_runs.process import DEPENDS_ON_LABELS, VersionJob, disturbed_runs
-from ..version_runs.scored_run import ScoredRun
+from hexdag_lab.core.base.codec import encode
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.finding import Finding, findings_in, not_run
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.reruns import Reruns
+from hexdag_lab.plain_files.judging.version_runs.disturbed_runs import DisturbedRuns, ScorePlaces
+from hexdag_lab.plain_files.judging.version_runs.process import DEPENDS_ON_LABELS, VersionJob, disturbed_runs
+from hexdag_lab.plain_files.judging.version_runs.scored_run import ScoredRun
+from hexdag_lab.plain_files.probes import run_probes
+from hexdag_lab.plain_files.probes.probed_change import (
+    Disturbance,
+    DisturbedPredictions,
+    agree,
+    gain_of,
+    is_stable_under,
+)
+from hexdag_lab.plain_files.probes.saved_model import ModelSave, why_not_saved
+from hexdag_lab.plain_files.rows.labels import Array, are_equal
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.confinement.child import Sender
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.replay.replay import prepare_process
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .version_results import named_files
 
 #: By the check of a finding, the disturbance that has exposed a version's score as untrue.

@@ -7,24 +7,25 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
-from ....core.base.errors import Refused, SchemaError
-from ....core.base.safe_text import safe_line
-from ....core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
-from ....core.evidence.evidence import Evidence
-from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.row_changes import RowChanges
-from ....core.evidence.verdict_rule import FIRST_USES, SAME_PREDICTIONS
-from ....core.runs.sandbox import MIN_DIFFERENCES
-from ....core.studies.plan_parts import HoldoutUses
-from ...prompts.asking import CallAllowance
-from ...prompts.calls import cost_of
-from ...prompts.figures import PairedRows, describe_changes, group_rows, pair_rows, values_of
-from ...prompts.reading import ADD_SCORE
-from ...prompts.rewording import is_only_reworded
-from ...prompts.scored_pass import NAME_ROWS, ScoredPass
-from ...source.bases.base_code import BaseCode
-from ..first_stage import CheckedFile, Reporter
-from ..version_runs.scored_run import MetricFacts
+from hexdag_lab.core.base.errors import Refused, SchemaError
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.row_changes import RowChanges
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES, SAME_PREDICTIONS
+from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile, Reporter
+from hexdag_lab.plain_files.judging.version_runs.scored_run import MetricFacts
+from hexdag_lab.plain_files.prompts.asking import CallAllowance
+from hexdag_lab.plain_files.prompts.calls import cost_of
+from hexdag_lab.plain_files.prompts.figures import PairedRows, describe_changes, group_rows, pair_rows, values_of
+from hexdag_lab.plain_files.prompts.reading import ADD_SCORE
+from hexdag_lab.plain_files.prompts.rewording import is_only_reworded
+from hexdag_lab.plain_files.prompts.scored_pass import NAME_ROWS, ScoredPass
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .base import NO_SERIES, Compared, EarlierChecks, Series, SeriesStart
 from .evaluation import OtherEvaluation
 from .mistakes import explain_loss, explain_mistake, fails_newly

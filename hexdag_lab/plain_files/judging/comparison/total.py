@@ -6,9 +6,10 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
-from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.verdict_rule import SAME_PREDICTIONS
-from ..version_runs.scored_run import Stage
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.plain_files.judging.version_runs.scored_run import Stage
+
 from .base import SeriesStart
 from .version_pair import PairedVersions, PresentVersion, Unchecked
 

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ....core.evidence.figures import HoldoutVerdict
-from ....core.evidence.keep_rule import (
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.evidence.keep_rule import (
     LEVEL_ON_FOLDS,
     LEVEL_WITHOUT_FOLDS,
     KeepReason,
     confidence_of_total,
     reason_to_keep_or_not,
 )
-from ....core.evidence.verdict_rule import CONFIDENCE, FIRST_USES, MeasuredChange, confidence_for, rule_on
-from ....core.runs.metrics import Direction
-from ....worker.scores.comparison import Values
-from ....worker.scores.paired import PairedMeasure, measure_pair
-from ....worker.scores.score import OrderedScore
+from hexdag_lab.core.evidence.verdict_rule import CONFIDENCE, FIRST_USES, MeasuredChange, confidence_for, rule_on
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.worker.scores.comparison import Values
+from hexdag_lab.worker.scores.paired import PairedMeasure, measure_pair
+from hexdag_lab.worker.scores.score import OrderedScore
 
 
 class PairedScores(NamedTuple):

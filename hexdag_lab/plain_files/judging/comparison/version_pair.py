@@ -8,25 +8,26 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.base.safe_text import safe_line
-from ....core.base.wording import counted
-from ....core.evidence.digits import rounded_as_printed, rounded_change
-from ....core.evidence.evidence import Evidence
-from ....core.evidence.figures import HoldoutVerdict
-from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.finding import Finding, not_run, remark
-from ....core.evidence.verdict_rule import SAME_PREDICTIONS
-from ....core.studies.plan_parts import HoldoutUses
-from ...facts.variant import Variant
-from ...rows.labels import are_equal
-from ...rows.scorers import OwnScorer
-from ...source.bases.base_code import BaseCode
-from ..first_stage import CheckedFile, PlannedFile, Reporter
-from ..reruns import Reruns
-from ..version_runs.holdout_keys import first_use
-from ..version_runs.process import FirstScore, VersionJob
-from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.evidence.digits import rounded_as_printed, rounded_change
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.figures import HoldoutVerdict
+from hexdag_lab.core.evidence.file_check import BaseComparison
+from hexdag_lab.core.evidence.finding import Finding, not_run, remark
+from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.first_stage import CheckedFile, PlannedFile, Reporter
+from hexdag_lab.plain_files.judging.reruns import Reruns
+from hexdag_lab.plain_files.judging.version_runs.holdout_keys import first_use
+from hexdag_lab.plain_files.judging.version_runs.process import FirstScore, VersionJob
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from hexdag_lab.plain_files.rows.labels import are_equal
+from hexdag_lab.plain_files.rows.scorers import OwnScorer
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+
 from .base_split import BaseSplitRun
 from .changed_line import Aspect, find_changed_line
 from .copies import RowPair, find_copies, folds_without_copies, share_copies, without

@@ -10,15 +10,15 @@ from contextlib import ExitStack
 from pathlib import Path
 from queue import SimpleQueue
 
-from ....core.base.errors import Refused
-from ....file_changes.history.settings import text_of
-from ...facts.variant import Variant
-from ...running.confinement.child import CellProcess
-from ...running.confinement.private_copy import project_folders
-from ...source.bases.base_code import BaseCode
-from ..reruns import Reruns
-from ..version_runs.process import VersionJob, measure_version
-from ..version_runs.scored_run import ScoredRun, Stage, read_scored_run
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.file_changes.history.settings import text_of
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.reruns import Reruns
+from hexdag_lab.plain_files.judging.version_runs.process import VersionJob, measure_version
+from hexdag_lab.plain_files.judging.version_runs.scored_run import ScoredRun, Stage, read_scored_run
+from hexdag_lab.plain_files.running.confinement.child import CellProcess
+from hexdag_lab.plain_files.running.confinement.private_copy import project_folders
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
 
 MAX_SEARCHED_FILES = 20_000
 _STRING = re.compile(r"""["']([^"'\n]+)(?=["'])""")

@@ -10,23 +10,24 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.base.errors import Refused
-from ....core.dag.code.secrets import masked_code
-from ....core.runs.sandbox import Denial, describe_denials, fix_for_denials
-from ....worker.failures import message_of
-from ...rows.arrangement import Fold
-from ...rows.labels import Array, RowNumbers, determines
-from ...rows.tables import column_names, tables_in
-from ...rows.time_order import InTime
-from ...running.confinement.isolation import Isolation
-from ...running.execution.running import Leniency
-from ...running.first_run.first_record import FirstRun
-from ...running.first_run.plain_run import error_text
-from ...running.replay.lags import LagPatch
-from ...running.replay.program import DealtFit, FileProgram, SideStatement, Start
-from ...running.replay.replay import Predicted, ProgramReplay
-from ...running.tracing.following import her_variables
-from ...source.cells import CellStatement
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.runs.sandbox import Denial, describe_denials, fix_for_denials
+from hexdag_lab.plain_files.rows.arrangement import Fold
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, determines
+from hexdag_lab.plain_files.rows.tables import column_names, tables_in
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.execution.running import Leniency
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.first_run.plain_run import error_text
+from hexdag_lab.plain_files.running.replay.lags import LagPatch
+from hexdag_lab.plain_files.running.replay.program import DealtFit, FileProgram, SideStatement, Start
+from hexdag_lab.plain_files.running.replay.replay import Predicted, ProgramReplay
+from hexdag_lab.plain_files.running.tracing.following import her_variables
+from hexdag_lab.plain_files.source.cells import CellStatement
+from hexdag_lab.worker.failures import message_of
+
 from .openings import LabelOpening
 
 _ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)

@@ -5,18 +5,25 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterable, Iterator
 
-from ....core.base.errors import Refused
-from ....core.dag.cells import is_notebook, place
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import bound_by, leading_to
-from ....core.dag.code.syntax import Function, lines_of, name_nodes
-from ....core.studies.plan_parts import CodePlace
-from ...running.first_run.first_record import FirstRun
-from ...running.replay.frozen_code import FrozenBody, freeze_body, functions_in, statement_at, statements_within
-from ...running.replay.lag_code import code_of_lags
-from ...running.replay.program import FileProgram
-from ...running.replay.scheduling import bodies_of
-from ...running.tracing.hooks import CallSite
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook, place
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, leading_to
+from hexdag_lab.core.dag.code.syntax import Function, lines_of, name_nodes
+from hexdag_lab.core.studies.plan_parts import CodePlace
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.replay.frozen_code import (
+    FrozenBody,
+    freeze_body,
+    functions_in,
+    statement_at,
+    statements_within,
+)
+from hexdag_lab.plain_files.running.replay.lag_code import code_of_lags
+from hexdag_lab.plain_files.running.replay.program import FileProgram
+from hexdag_lab.plain_files.running.replay.scheduling import bodies_of
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+
 from .openings import LabelOpening
 
 

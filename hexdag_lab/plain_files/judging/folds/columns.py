@@ -11,18 +11,25 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ....core.base.errors import Refused
-from ....core.base.wording import listed
-from ....core.evidence.finding import Finding, Option, remark
-from ....core.evidence.text import if_you_know
-from ....core.studies.file_plan import ColumnRole, TableColumn
-from ....core.studies.plan_parts import ModelInput
-from ...rows.explained import MAX_CATEGORIES, MAX_EXPLAINED, as_targets, explained_by_means, explained_by_tree
-from ...rows.labels import Array, RowNumbers, codes_of, length
-from ...rows.tables import as_frame, column_names, hash_values, read_column
-from ...rows.time_order import InTime, as_times
-from ...running.replay.partial_runs import ColumnProbe
-from ...running.tracing.models import describe_input
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.evidence.finding import Finding, Option, remark
+from hexdag_lab.core.evidence.text import if_you_know
+from hexdag_lab.core.studies.file_plan import ColumnRole, TableColumn
+from hexdag_lab.core.studies.plan_parts import ModelInput
+from hexdag_lab.plain_files.rows.explained import (
+    MAX_CATEGORIES,
+    MAX_EXPLAINED,
+    as_targets,
+    explained_by_means,
+    explained_by_tree,
+)
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, codes_of, length
+from hexdag_lab.plain_files.rows.tables import as_frame, column_names, hash_values, read_column
+from hexdag_lab.plain_files.rows.time_order import InTime, as_times
+from hexdag_lab.plain_files.running.replay.partial_runs import ColumnProbe
+from hexdag_lab.plain_files.running.tracing.models import describe_input
+
 from .baseline import Baseline
 from .survey import SurveyResult
 

@@ -11,8 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ....worker.scores.row_hashes import mixed
-from ...rows.labels import (
+from hexdag_lab.plain_files.rows.labels import (
     Array,
     RowNumbers,
     as_array,
@@ -24,8 +23,9 @@ from ...rows.labels import (
     length,
     take,
 )
-from ...rows.tables import ValuePath, as_frame, column_names, hash_values, read_column
-from ...running.replay.program import ColumnPatch
+from hexdag_lab.plain_files.rows.tables import ValuePath, as_frame, column_names, hash_values, read_column
+from hexdag_lab.plain_files.running.replay.program import ColumnPatch
+from hexdag_lab.worker.scores.row_hashes import mixed
 
 MIN_MATCHED_ROWS = 10
 MIN_MATCHED_SHARE = 0.8  #: of the rows of a table that is one of several

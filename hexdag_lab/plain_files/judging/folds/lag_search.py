@@ -9,11 +9,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...rows.labels import Array, RowNumbers, codes_of, length
-from ...rows.tables import hash_values, is_table, read_column
-from ...rows.time_order import InTime
-from ...running.replay.lags import LagKey, columns_of, restore_lags
-from ...running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, codes_of, length
+from hexdag_lab.plain_files.rows.tables import hash_values, is_table, read_column
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.replay.lags import LagKey, columns_of, restore_lags
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall, her_variables
+
 from .baseline import Baseline, BaselineRun
 from .hiding import LabelFinder
 from .openings import LabelOpening, RecordedLag

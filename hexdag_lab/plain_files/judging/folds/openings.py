@@ -10,18 +10,32 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import bound_by, read_by
-from ....core.dag.code.syntax import Function, ImportStatement
-from ...rows.labels import Array, RowNumbers, TrueLabels, length, places_of, take
-from ...rows.tables import digest_tables, has_opaque_rows, member_at, tables_in, with_member, write_column
-from ...running.confinement.private_copy import PrivateCopy
-from ...running.execution.namespace import PickledValue, freeze_namespace, is_helper, reached, without_data
-from ...running.first_run.first_record import FirstRun
-from ...running.replay.lags import LagKey, LagPatch
-from ...running.replay.program import ARGUMENTS, NAMES, VARIABLES, ColumnPatch, RecordedRead, Start
-from ...running.tracing.readers import ReadKey
-from ...running.tracing.trace import SeenResult
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, TrueLabels, length, places_of, take
+from hexdag_lab.plain_files.rows.tables import (
+    digest_tables,
+    has_opaque_rows,
+    member_at,
+    tables_in,
+    with_member,
+    write_column,
+)
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.execution.namespace import (
+    PickledValue,
+    freeze_namespace,
+    is_helper,
+    reached,
+    without_data,
+)
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.replay.lags import LagKey, LagPatch
+from hexdag_lab.plain_files.running.replay.program import ARGUMENTS, NAMES, VARIABLES, ColumnPatch, RecordedRead, Start
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+from hexdag_lab.plain_files.running.tracing.trace import SeenResult
+
 from .hiding import HiddenColumn, LabelFinder, LabelLayout, Tables, argument_columns
 
 MAX_OWN_TABLES = 3

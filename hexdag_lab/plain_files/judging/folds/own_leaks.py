@@ -10,20 +10,21 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.secrets import masked_code
-from ....core.evidence.finding import Finding, failed
-from ...checks.label_leak import FIX_ABOVE_SPLIT
-from ...probes.false_labels import other_level, replace_labels
-from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, length
-from ...rows.tables import as_frame, hash_values, tables_in
-from ...rows.time_order import InTime
-from ...running.first_run.first_record import FirstRun
-from ...running.replay.partial_runs import ColumnProbe
-from ...running.replay.program import DealtFit, SideStatement, Start
-from ...running.replay.replay import Predicted
-from ...running.tracing.following import OwnerCall
-from ...running.tracing.hooks import CallSite, RawSite
-from ...source.cells import CellStatement
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.finding import Finding, failed
+from hexdag_lab.plain_files.checks.label_leak import FIX_ABOVE_SPLIT
+from hexdag_lab.plain_files.probes.false_labels import other_level, replace_labels
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, length
+from hexdag_lab.plain_files.rows.tables import as_frame, hash_values, tables_in
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.replay.partial_runs import ColumnProbe
+from hexdag_lab.plain_files.running.replay.program import DealtFit, SideStatement, Start
+from hexdag_lab.plain_files.running.replay.replay import Predicted
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite, RawSite
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from .baseline import Baseline, BaselineRun
 from .openings import LabelOpening
 

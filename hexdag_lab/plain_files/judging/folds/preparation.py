@@ -12,29 +12,30 @@ from typing import Any
 
 import numpy as np
 
-from ....core.base.errors import Refused
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import bound_by, read_by
-from ....core.evidence.finding import doubt, failed
-from ....core.runs.sandbox import MB
-from ....core.studies.file_plan import FilePlan
-from ....core.studies.plan_parts import CodeContext, ModelInput
-from ...facts.merging import merge
-from ...probes.row_order import other_order
-from ...rows.arrangement import Fold, keep_rare_rows
-from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of
-from ...rows.tables import is_table
-from ...running.confinement.child import CellProgress, Sender
-from ...running.confinement.isolation import Isolation
-from ...running.execution.namespace import describe, reached
-from ...running.first_run.first_record import FirstRun
-from ...running.first_run.planner import PlanDraft
-from ...running.replay.inputs import FitsInput, LabelsInput, LeaksInput, ProgramInput, TableView
-from ...running.replay.partial_runs import Inspection
-from ...running.replay.program import VERSION, DealtFit, Start
-from ...running.replay.replay import installed_modules, prepare_process
-from ...running.tracing.own_modules import module_finder
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.evidence.finding import doubt, failed
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import CodeContext, ModelInput
+from hexdag_lab.plain_files.facts.merging import merge
+from hexdag_lab.plain_files.probes.row_order import other_order
+from hexdag_lab.plain_files.rows.arrangement import Fold, keep_rare_rows
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of
+from hexdag_lab.plain_files.rows.tables import is_table
+from hexdag_lab.plain_files.running.confinement.child import CellProgress, Sender
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.execution.namespace import describe, reached
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.first_run.planner import PlanDraft
+from hexdag_lab.plain_files.running.replay.inputs import FitsInput, LabelsInput, LeaksInput, ProgramInput, TableView
+from hexdag_lab.plain_files.running.replay.partial_runs import Inspection
+from hexdag_lab.plain_files.running.replay.program import VERSION, DealtFit, Start
+from hexdag_lab.plain_files.running.replay.replay import installed_modules, prepare_process
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+
 from .baseline import Baseline, BaselineRun
 from .changeable import ChangeableCode, span_of
 from .columns import ColumnSurvey

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ....core.studies.file_plan import FilePlan
-from ....core.studies.terms import StudyCalls
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import StudyCalls
 
 if TYPE_CHECKING:  # NumPy loads only while the file runs
-    from ...rows.labels import Array, RowNumbers
+    from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
 
 
 class PredictedFolds(NamedTuple):

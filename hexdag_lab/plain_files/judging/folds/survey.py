@@ -6,16 +6,17 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.base.wording import listed
-from ....core.dag.code.slicing import bound_by
-from ....core.evidence.finding import Finding, failed, not_run, passed, remark
-from ...rows.labels import THREAD_TOLERANCE, Array, TrueLabels, are_equal
-from ...rows.tables import ValuePath, rows_in
-from ...rows.time_order import InTime
-from ...running.replay.program import ARGUMENTS, NAMES, VARIABLES
-from ...running.replay.replay import Predicted
-from ...running.tracing.trace import SeenResult
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.code.slicing import bound_by
+from hexdag_lab.core.evidence.finding import Finding, failed, not_run, passed, remark
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, TrueLabels, are_equal
+from hexdag_lab.plain_files.rows.tables import ValuePath, rows_in
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.replay.program import ARGUMENTS, NAMES, VARIABLES
+from hexdag_lab.plain_files.running.replay.replay import Predicted
+from hexdag_lab.plain_files.running.tracing.trace import SeenResult
+
 from .baseline import Baseline, BaselineRun, Variables
 from .hiding import LabelLayout
 from .lag_search import LagSearch

@@ -12,20 +12,21 @@ from typing import Any
 
 import numpy as np
 
-from ....core.dag.cells import statements_of
-from ....core.dag.code.own_code import is_own
-from ....core.dag.code.syntax import first_line, name_nodes
-from ...facts.checked_run import CheckedRun, SeenEvaluation
-from ...facts.main_score import main_score
-from ...facts.saved_inputs import describe_saved_inputs
-from ...facts.saved_output import printed_instead
-from ...rows.labels import Array, columns_like, length
-from ...rows.rows import hash_rows
-from ...running.confinement.child import printed_so_far
-from ...running.replay.saved_model import describe_saves
-from ...running.tracing.hooks import CallSite
-from ...running.tracing.outputs import is_output
-from ...source.printed_lines import printed_lines
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.dag.code.syntax import first_line, name_nodes
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.main_score import main_score
+from hexdag_lab.plain_files.facts.saved_inputs import describe_saved_inputs
+from hexdag_lab.plain_files.facts.saved_output import printed_instead
+from hexdag_lab.plain_files.rows.labels import Array, columns_like, length
+from hexdag_lab.plain_files.rows.rows import hash_rows
+from hexdag_lab.plain_files.running.confinement.child import printed_so_far
+from hexdag_lab.plain_files.running.replay.saved_model import describe_saves
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.outputs import is_output
+from hexdag_lab.plain_files.source.printed_lines import printed_lines
+
 from .scored_run import CodeFacts
 
 MAX_CUTS = 200

@@ -8,16 +8,17 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...facts.recorded_run import RecordedRun
-from ...facts.variant import Variant
-from ...probes.later_rows import forget_rows, reverse_rows
-from ...probes.row_order import other_order, reorder_rows
-from ...rows.labels import Array, RowNumbers, length
-from ...rows.tables import ValuePath, member_at
-from ...running.confinement.isolation import Isolation
-from ...running.replay.program import ColumnPatch
-from ...running.tracing.readers import ReadKey
-from ..folds.hiding import Tables
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.folds.hiding import Tables
+from hexdag_lab.plain_files.probes.later_rows import forget_rows, reverse_rows
+from hexdag_lab.plain_files.probes.row_order import other_order, reorder_rows
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, length
+from hexdag_lab.plain_files.rows.tables import ValuePath, member_at
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.replay.program import ColumnPatch
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
 from .scoring import RunScore, scored_arrays
 

@@ -6,9 +6,10 @@ from hashlib import sha256
 
 import numpy as np
 
-from ....core.studies.plan_parts import HoldoutUses
-from ....worker.scores.row_hashes import mixed
-from ...rows.tables import digest_predictions, hash_values
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.rows.tables import digest_predictions, hash_values
+from hexdag_lab.worker.scores.row_hashes import mixed
+
 from .scored_run import ScoredRun
 
 

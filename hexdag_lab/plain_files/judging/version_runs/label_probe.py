@@ -13,10 +13,11 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ...probes.false_labels import other_level
-from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, determines
-from ...running.replay.program import ColumnPatch
-from ..folds.hiding import Tables
+from hexdag_lab.plain_files.judging.folds.hiding import Tables
+from hexdag_lab.plain_files.probes.false_labels import other_level
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, determines
+from hexdag_lab.plain_files.running.replay.program import ColumnPatch
+
 from .rerun import FalseLabels
 from .row_finder import ProbedRows
 from .scored_run import PredictedRows

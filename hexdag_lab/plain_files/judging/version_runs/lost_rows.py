@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...rows.labels import Array, RowNumbers
-from ...rows.tables import ValuePath
-from ...running.replay.program import ColumnPatch
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.rows.tables import ValuePath
+from hexdag_lab.plain_files.running.replay.program import ColumnPatch
+
 from .rerun import FalseLabels
 from .scoring import RunScore
 

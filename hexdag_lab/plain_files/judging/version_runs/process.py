@@ -12,33 +12,34 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ....core.base.errors import Refused
-from ....core.evidence.finding import Finding, failed
-from ....core.studies.plan_parts import HoldoutUses
-from ...facts.checked_run import CheckedRun
-from ...facts.recorded_run import RecordedRun, record_run
-from ...facts.result import FixHint
-from ...facts.variant import Variant
-from ...fixes.fixed_file import write_fixes
-from ...rows.arrangement import Fold, keep_rare_rows
-from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
-from ...rows.scorers import Scorer
-from ...running.confinement.child import Sender
-from ...running.confinement.isolation import Isolation
-from ...running.execution.generators import PINNED
-from ...running.first_run.choosing import ScoreCandidate, ScoreChoice
-from ...running.first_run.first_record import FirstRun
-from ...running.first_run.late_stops import find_stops
-from ...running.first_run.plain_run import PlainRun, error_text
-from ...running.first_run.planner import Planner
-from ...running.replay.replay import prepare_process
-from ...running.splitters.by_subscript import SubscriptSplitter
-from ..first_process import run_checks
-from ..folds.baseline import Baseline
-from ..folds.hiding import LabelLayout
-from ..folds.openings import LabelOpening, Openings
-from ..folds.preparation import make_folds
-from ..folds.prepared_file import PredictedFolds
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.evidence.finding import Finding, failed
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun, record_run
+from hexdag_lab.plain_files.facts.result import FixHint
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.fixes.fixed_file import write_fixes
+from hexdag_lab.plain_files.judging.first_process import run_checks
+from hexdag_lab.plain_files.judging.folds.baseline import Baseline
+from hexdag_lab.plain_files.judging.folds.hiding import LabelLayout
+from hexdag_lab.plain_files.judging.folds.openings import LabelOpening, Openings
+from hexdag_lab.plain_files.judging.folds.preparation import make_folds
+from hexdag_lab.plain_files.judging.folds.prepared_file import PredictedFolds
+from hexdag_lab.plain_files.rows.arrangement import Fold, keep_rare_rows
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.confinement.child import Sender
+from hexdag_lab.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.plain_files.running.execution.generators import PINNED
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate, ScoreChoice
+from hexdag_lab.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.plain_files.running.first_run.late_stops import find_stops
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun, error_text
+from hexdag_lab.plain_files.running.first_run.planner import Planner
+from hexdag_lab.plain_files.running.replay.replay import prepare_process
+from hexdag_lab.plain_files.running.splitters.by_subscript import SubscriptSplitter
+
 from .code_facts import statement_hash
 from .disturbed_runs import DisturbedRuns, ScorePlaces, find_places
 from .holdout_keys import first_use

@@ -5,8 +5,9 @@ from __future__ import annotations
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
-from ...rows.labels import length
-from ...rows.tables import column_names
+from hexdag_lab.plain_files.rows.labels import length
+from hexdag_lab.plain_files.rows.tables import column_names
+
 from .scoring import RunScore
 
 

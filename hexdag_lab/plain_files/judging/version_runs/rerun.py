@@ -9,23 +9,28 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...facts.recorded_run import RecordedRun, StatementKey
-from ...facts.variant import Variant
-from ...rows.labels import RowNumbers, length
-from ...rows.tables import member_at, select_instead, selected_rows, tables_in, write_column
-from ...running.execution.generators import GeneratorStates, pin_generators, restore_some_generators, seed_unseeded
-from ...running.execution.namespace import PickledValue
-from ...running.execution.running import Names
-from ...running.first_run.plain_run import PlainRun
-from ...running.replay.program import ColumnPatch, statement_keys
-from ...running.tracing.following import OwnerCall, her_variables
-from ...running.tracing.hooks import RawSite
-from ...running.tracing.loads import SlowLoad
-from ...running.tracing.readers import ReadKey
-from ...running.tracing.trace import Division
-from ...running.tracing.watching import Pair
-from ..folds.hiding import Tables
-from ..later_process import ReplayingRecorder, VariantRun
+from hexdag_lab.plain_files.facts.recorded_run import RecordedRun, StatementKey
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging.folds.hiding import Tables
+from hexdag_lab.plain_files.judging.later_process import ReplayingRecorder, VariantRun
+from hexdag_lab.plain_files.rows.labels import RowNumbers, length
+from hexdag_lab.plain_files.rows.tables import member_at, select_instead, selected_rows, tables_in, write_column
+from hexdag_lab.plain_files.running.execution.generators import (
+    GeneratorStates,
+    pin_generators,
+    restore_some_generators,
+    seed_unseeded,
+)
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.execution.running import Names
+from hexdag_lab.plain_files.running.first_run.plain_run import PlainRun
+from hexdag_lab.plain_files.running.replay.program import ColumnPatch, statement_keys
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.plain_files.running.tracing.hooks import RawSite
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+from hexdag_lab.plain_files.running.tracing.trace import Division
+from hexdag_lab.plain_files.running.tracing.watching import Pair
 
 DivisionKey = tuple[str, int, str]
 Patcher = Callable[[Tables], Sequence[ColumnPatch]]

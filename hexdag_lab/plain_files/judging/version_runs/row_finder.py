@@ -9,16 +9,17 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...facts.checked_run import CheckedRun, SeenEvaluation
-from ...facts.run_rows import rows_of
-from ...facts.sides import Side
-from ...rows.labels import Array, RowNumbers, are_alike, as_array, codes_of, length
-from ...rows.rows import MAX_COLUMNS
-from ...rows.tables import ValuePath, column_names, read_column
-from ...rows.time_order import InTime
-from ...running.splitters.splitter import all_labels
-from ...running.tracing.trace import Division, Trace
-from ..folds.hiding import MIN_MATCHED_ROWS, HiddenColumn, LabelFinder, LabelLayout, Tables
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.run_rows import rows_of
+from hexdag_lab.plain_files.facts.sides import Side
+from hexdag_lab.plain_files.judging.folds.hiding import MIN_MATCHED_ROWS, HiddenColumn, LabelFinder, LabelLayout, Tables
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_alike, as_array, codes_of, length
+from hexdag_lab.plain_files.rows.rows import MAX_COLUMNS
+from hexdag_lab.plain_files.rows.tables import ValuePath, column_names, read_column
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.splitters.splitter import all_labels
+from hexdag_lab.plain_files.running.tracing.trace import Division, Trace
+
 from .scored_run import UNKNOWN
 
 MIN_RISING_SHARE = 0.9  #: of the steps between rows in the order of time, which may be those of several series

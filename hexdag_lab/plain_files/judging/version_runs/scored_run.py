@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.base.codec import compact, decode, encode
-from ....core.evidence.finding import Finding
-from ....core.evidence.saved_inputs import SavedInputs
-from ....core.runs.metrics import Direction
-from ...rows.arrangement import Fold
-from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
+from hexdag_lab.core.base.codec import compact, decode, encode
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.saved_inputs import SavedInputs
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.rows.arrangement import Fold
+from hexdag_lab.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 
 UNKNOWN: Array = np.zeros(0)
 GIVEN = "given"  #: the rule of a split whose sides are read from files

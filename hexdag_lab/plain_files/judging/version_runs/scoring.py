@@ -12,21 +12,29 @@ from typing import Any
 
 import numpy as np
 
-from ....core.dag.code.slicing import bound_by, changed_by, leading_to
-from ...facts.checked_run import CheckedRun, SeenEvaluation
-from ...facts.run_rows import rows_of, split_moment
-from ...facts.scoring import class_indicators
-from ...rows.labels import Array, as_array, length, take
-from ...rows.rows import hash_rows, spread_rows
-from ...rows.scorers import LibraryScorer, MetricFunction, OwnScorer, Scorer, freeze_function, with_direction
-from ...rows.tables import ValuePath, column_names, hash_values, read_column, tables_in
-from ...running.first_run.choosing import ScoreCandidate, is_of_same_model
-from ...running.first_run.statement_facts import StatementFacts
-from ...running.splitters import Splitter
-from ...running.tracing.outputs import is_output
-from ...running.tracing.trace import SeenScore
-from ...running.tracing.watching import Pair
-from ..folds.hiding import LabelLayout, Tables
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun, SeenEvaluation
+from hexdag_lab.plain_files.facts.run_rows import rows_of, split_moment
+from hexdag_lab.plain_files.facts.scoring import class_indicators
+from hexdag_lab.plain_files.judging.folds.hiding import LabelLayout, Tables
+from hexdag_lab.plain_files.rows.labels import Array, as_array, length, take
+from hexdag_lab.plain_files.rows.rows import hash_rows, spread_rows
+from hexdag_lab.plain_files.rows.scorers import (
+    LibraryScorer,
+    MetricFunction,
+    OwnScorer,
+    Scorer,
+    freeze_function,
+    with_direction,
+)
+from hexdag_lab.plain_files.rows.tables import ValuePath, column_names, hash_values, read_column, tables_in
+from hexdag_lab.plain_files.running.first_run.choosing import ScoreCandidate, is_of_same_model
+from hexdag_lab.plain_files.running.first_run.statement_facts import StatementFacts
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.outputs import is_output
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+from hexdag_lab.plain_files.running.tracing.watching import Pair
+
 from .code_facts import code_facts, is_library_prediction, statement_hash
 from .row_finder import ProbedRows, RowFinder
 from .scored_run import UNKNOWN, MetricFacts, PredictedRows, ScoredRun

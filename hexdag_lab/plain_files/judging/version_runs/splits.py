@@ -9,17 +9,18 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...checks.overlap import find_copied_rows
-from ...facts.checked_run import CheckedRun
-from ...rows.arrangement import Fold
-from ...rows.labels import Array, RowNumbers, codes_of
-from ...rows.rows import are_among, combined, hash_rows
-from ...rows.time_order import InTime
-from ...running.splitters import Splitter
-from ...running.splitters.by_call import TEST, CallSplitter
-from ...running.splitters.by_subscript import SubscriptSplitter
-from ...running.splitters.given import GivenSplitter
-from ...running.tracing.trace import Division, RunMoment, Trace
+from hexdag_lab.plain_files.checks.overlap import find_copied_rows
+from hexdag_lab.plain_files.facts.checked_run import CheckedRun
+from hexdag_lab.plain_files.rows.arrangement import Fold
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, codes_of
+from hexdag_lab.plain_files.rows.rows import are_among, combined, hash_rows
+from hexdag_lab.plain_files.rows.time_order import InTime
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.splitters.by_call import TEST, CallSplitter
+from hexdag_lab.plain_files.running.splitters.by_subscript import SubscriptSplitter
+from hexdag_lab.plain_files.running.splitters.given import GivenSplitter
+from hexdag_lab.plain_files.running.tracing.trace import Division, RunMoment, Trace
+
 from .rerun import DivisionKey, RowDraws, RowSwap, key_of
 from .row_finder import RowFinder
 from .scored_run import GIVEN, SUBSCRIPTS, UNKNOWN, PredictedRows, SplitRecord

@@ -19,12 +19,13 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.base.safe_text import safe
-from ....core.base.speedups import in_bulk
-from ....new_interpreter import INSIDE as INSIDE
-from ....new_interpreter import command
-from ....runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.new_interpreter import INSIDE as INSIDE
+from hexdag_lab.new_interpreter import command
+from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
+
 from .preloading import Imports, run_prologue
 from .warm_parent import HEADLESS, Fork, warm_parent
 

@@ -9,12 +9,12 @@ from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ....core.base.errors import Refused
-from ....core.base.wording import size
-from ....core.runs.sandbox import GB, MB
-from ....worker.files.stamps import is_below
-from ....worker.sandbox.access import lineage
-from ....worker.sandbox.libc import call
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import size
+from hexdag_lab.core.runs.sandbox import GB, MB
+from hexdag_lab.worker.files.stamps import is_below
+from hexdag_lab.worker.sandbox.access import lineage
+from hexdag_lab.worker.sandbox.libc import call
 
 MAX_COPIED_BYTES = 2 * GB
 MAX_COPIED_ENTRIES = 100_000

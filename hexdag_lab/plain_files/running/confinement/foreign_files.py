@@ -14,7 +14,8 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from ....worker.sandbox.access import entries_below
+from hexdag_lab.worker.sandbox.access import entries_below
+
 from .copied_files import MAX_COPIED_ENTRIES, QUICK_BYTES, QUICK_ENTRIES
 
 _UNMAPPED = 65534  #: the id that the kernel shows for such a user or group

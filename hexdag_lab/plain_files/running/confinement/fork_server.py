@@ -21,9 +21,10 @@ from contextlib import suppress
 from importlib import import_module, invalidate_caches
 from importlib.util import find_spec
 
-from ....core.base.speedups import in_bulk
-from ....core.dag.code.own_code import is_library_file
-from ....worker.sandbox.libraries import reseed
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.worker.sandbox.libraries import reseed
+
 from . import child
 from .preloading import FORK_SAFE_LIBRARIES
 from .warm_parent import EXITED, MAX_REQUEST_BYTES

@@ -12,13 +12,14 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ....core.runs.sandbox import Denial, Sandbox
-from ....worker.sandbox import landlock, libraries, private_folders
-from ....worker.sandbox.access import EditableFinder, Readable, absolute, path_rules
-from ....worker.sandbox.confine import confine
-from ....worker.sandbox.denials import Restrictions, requests_in
-from ....worker.sandbox.observer import RequestLog, RequestObserver
-from ....worker.sandbox.stand_in import StandInFolder
+from hexdag_lab.core.runs.sandbox import Denial, Sandbox
+from hexdag_lab.worker.sandbox import landlock, libraries, private_folders
+from hexdag_lab.worker.sandbox.access import EditableFinder, Readable, absolute, path_rules
+from hexdag_lab.worker.sandbox.confine import confine
+from hexdag_lab.worker.sandbox.denials import Restrictions, requests_in
+from hexdag_lab.worker.sandbox.observer import RequestLog, RequestObserver
+from hexdag_lab.worker.sandbox.stand_in import StandInFolder
+
 from .private_files import private_files
 from .write_guard import restrict_writes
 

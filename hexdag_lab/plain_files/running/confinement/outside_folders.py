@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from ....worker.files.stamps import is_below
+from hexdag_lab.worker.files.stamps import is_below
 
 MAX_FOLDERS = 20
 MAX_SETTINGS_BYTES = 64_000

@@ -11,9 +11,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ....worker.files.stamps import is_below
-from ....worker.sandbox.libc import call
-from ....worker.sandbox.private_folders import make_mounts_private
+from hexdag_lab.worker.files.stamps import is_below
+from hexdag_lab.worker.sandbox.libc import call
+from hexdag_lab.worker.sandbox.private_folders import make_mounts_private
+
 from .foreign_files import ForeignFiles
 
 _BIND = 0x1000  #: MS_BIND of mount(2)

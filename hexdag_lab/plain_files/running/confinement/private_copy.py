@@ -20,9 +20,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.studies.plan_parts import CopyKind
-from ....worker.files.stamps import is_below
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.studies.plan_parts import CopyKind
+from hexdag_lab.worker.files.stamps import is_below
+
 from .copied_files import IN_PLACE, ProjectCopier
 from .overlay import Overlays, can_overlay, mount_overlays
 from .repositories import GIT, LOCATING_VARIABLES, Repository, repositories_in, without_history

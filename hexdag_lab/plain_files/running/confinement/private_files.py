@@ -18,9 +18,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from ....core.dag.code.own_code import is_library_file
-from ....worker.files.stamps import is_below, status
-from ....worker.sandbox.access import entries_below
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.worker.files.stamps import is_below, status
+from hexdag_lab.worker.sandbox.access import entries_below
+
 from .repositories import GIT
 
 _open, _stat = io.open, os.stat

@@ -19,7 +19,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO
 
-from ....new_interpreter import command, is_installation
+from hexdag_lab.new_interpreter import command, is_installation
+
 from .preloading import SET_BY_LIBRARIES, Imports, modules_in
 
 COLD_START = "HEXDAG_COLD_START"  #: the variable that makes each process a new interpreter

@@ -12,10 +12,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from ....worker.files.stamps import is_below
-from ....worker.sandbox import landlock
-from ....worker.sandbox.libc import PR_SET_NO_NEW_PRIVS, prctl
-from ....worker.sandbox.libraries import move_by_copying
+from hexdag_lab.worker.files.stamps import is_below
+from hexdag_lab.worker.sandbox import landlock
+from hexdag_lab.worker.sandbox.libc import PR_SET_NO_NEW_PRIVS, prctl
+from hexdag_lab.worker.sandbox.libraries import move_by_copying
 
 SYSTEM_FOLDERS = ("/dev", "/proc")  #: joblib keeps its locks in the first, and GPU drivers name threads in the second
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from ....built_in_agents.tuner.reading import called_name, statements_in
-from ....core.base.errors import Refused
-from ....core.dag.code.slicing import bound_by
-from ....core.dag.code.syntax import ImportStatement
-from ....worker.sandbox.libraries import well_known
-from ...source.cells import PlainFile
-from ..confinement.preloading import CORE_LIBRARIES, FORK_SAFE_LIBRARIES, Imports
+from hexdag_lab.built_in_agents.tuner.reading import called_name, statements_in
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.slicing import bound_by
+from hexdag_lab.core.dag.code.syntax import ImportStatement
+from hexdag_lab.plain_files.running.confinement.preloading import CORE_LIBRARIES, FORK_SAFE_LIBRARIES, Imports
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.worker.sandbox.libraries import well_known
 
 MAX_OWN_MODULES = 200
 _SETS_VARIABLE = re.compile(r"environ\[[^\n]*\] [+|]?= |environ\.(setdefault|update|pop)\(|putenv\(|load_dotenv\(")

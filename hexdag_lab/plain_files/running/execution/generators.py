@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....import_hooks import on_import
+from hexdag_lab.import_hooks import on_import
 
 PINNED = 20_240_229
 _entropy = random.Random(PINNED)  # stands in for the system's, for `default_rng()` without a seed

@@ -13,9 +13,10 @@ import cloudpickle
 import numpy as np
 from numpy.typing import NDArray
 
-from ....core.dag.code.own_code import is_library_file
-from ....core.dag.code.secrets import masked
-from ....worker.results.memory import copied, intern_buffer
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.worker.results.memory import copied, intern_buffer
+
 from .generators import GeneratorStates, restore_generators
 from .running import Names, enter
 

@@ -19,11 +19,12 @@ from functools import cache
 from types import CodeType, ModuleType
 from typing import Any
 
-from ....core.dag.code.slicing import bound_by
-from ....core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
-from ....file_changes.history.own_calls import ENTRY_POINTS
-from ...source.cells import CellStatement
-from ..confinement.child import INSIDE
+from hexdag_lab.core.dag.code.slicing import bound_by
+from hexdag_lab.core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
+from hexdag_lab.file_changes.history.own_calls import ENTRY_POINTS
+from hexdag_lab.plain_files.running.confinement.child import INSIDE
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from .colab import colab_imports
 from .lazy_shell import SHELL
 from .magic_rules import RULES

@@ -18,7 +18,8 @@ from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.text import SList
 from traitlets.config import Config
 
-from ....worker.cell.shell import support_old_matplotlib
+from hexdag_lab.worker.cell.shell import support_old_matplotlib
+
 from .magic_rules import PROGRAMS, RULES
 
 

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, Literal
 
-from ....core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.own_code import package_of
 
 WaitKind = Literal["asks for input", "starts a server", "waits for a window"]
 

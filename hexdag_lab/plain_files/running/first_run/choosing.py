@@ -10,17 +10,18 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.base.errors import Refused
-from ....core.dag.cells import is_notebook, place
-from ....core.studies.file_plan import FoundScore
-from ...rows.labels import Array, are_alike, are_equal
-from ...rows.scorers import LibraryScorer, OwnScorer, Scorer, freeze_function, with_direction
-from ...rows.units import names_metric
-from ...source.living_graph import as_living_graph
-from ..splitters import SPLITTERS, Splitter
-from ..splitters.splitter import ScoredLabels
-from ..tracing.models import ModelState
-from ..tracing.trace import SeenScore
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook, place
+from hexdag_lab.core.studies.file_plan import FoundScore
+from hexdag_lab.plain_files.rows.labels import Array, are_alike, are_equal
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer, OwnScorer, Scorer, freeze_function, with_direction
+from hexdag_lab.plain_files.rows.units import names_metric
+from hexdag_lab.plain_files.running.splitters import SPLITTERS, Splitter
+from hexdag_lab.plain_files.running.splitters.splitter import ScoredLabels
+from hexdag_lab.plain_files.running.tracing.models import ModelState
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+from hexdag_lab.plain_files.source.living_graph import as_living_graph
+
 from .plain_run import PlainRun
 from .unfit import AS_NODES, in_objective, why_no_score
 

@@ -13,13 +13,13 @@ from pathlib import Path
 from stat import S_ISREG
 from types import FunctionType
 
-from ....core.runs.files import Site
-from ....core.runs.sandbox import MB
-from ....worker.files.stamps import Disk, is_below, is_ignored, status
-from ....worker.files.watch import CallWatch, FileRead
-from ...source.cells import CellStatement
-from ..confinement.private_copy import PrivateCopy
-from ..execution.running import Names, compiled
+from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.execution.running import Names, compiled
+from hexdag_lab.plain_files.source.cells import CellStatement
+from hexdag_lab.worker.files.stamps import Disk, is_below, is_ignored, status
+from hexdag_lab.worker.files.watch import CallWatch, FileRead
 
 MAX_KEPT_BYTES = 100 * MB  #: of the files that are read below the split, which go into the later runs
 _PACKAGED_DATA = re.compile(r"datasets|scikit_learn_data|seaborn-data")

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ....core.dag.cells import Place
-from ...rows.labels import Array
-from ...rows.scorers import Scorer
-from ...source.cells import CellStatement
-from ...source.request import FileRequest
-from ..splitters import Splitter
-from ..tracing.hooks import CallSite
-from ..tracing.loads import SlowLoad
-from ..tracing.trace import FunctionName, RunMoment, SeenResult
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.plain_files.rows.labels import Array
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.trace import FunctionName, RunMoment, SeenResult
+from hexdag_lab.plain_files.source.cells import CellStatement
+from hexdag_lab.plain_files.source.request import FileRequest
+
 from .plain_run import SplitSnapshot
 from .statement_facts import StatementFacts
 

@@ -9,16 +9,17 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.own_code import package_of
-from ...rows.labels import length, take
-from ...rows.tables import is_table, keep
-from ..tracing.data_flow import OUT_OF_FOLD, DataFlow, SeenFilter, SeenFit, SeenUse
-from ..tracing.following import OwnerCall, her_frames
-from ..tracing.hooks import AnyFunction
-from ..tracing.keras_scores import KERAS
-from ..tracing.loaders import Sampling
-from ..tracing.passes import JoinedRows
-from ..tracing.snapshots import MAX_COPIED_BYTES, size_of
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.plain_files.rows.labels import length, take
+from hexdag_lab.plain_files.rows.tables import is_table, keep
+from hexdag_lab.plain_files.running.tracing.data_flow import OUT_OF_FOLD, DataFlow, SeenFilter, SeenFit, SeenUse
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall, her_frames
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction
+from hexdag_lab.plain_files.running.tracing.keras_scores import KERAS
+from hexdag_lab.plain_files.running.tracing.loaders import Sampling
+from hexdag_lab.plain_files.running.tracing.passes import JoinedRows
+from hexdag_lab.plain_files.running.tracing.snapshots import MAX_COPIED_BYTES, size_of
+
 from .partial_fits import MAX_BATCHES, PartialFits
 
 MAX_DATA_SETS = 20

@@ -7,12 +7,13 @@ from math import isclose, isfinite, nan
 from statistics import mean
 from typing import NamedTuple
 
-from ....core.evidence.digits import rounded_pair
-from ....core.evidence.finding import Finding, failed, passed
-from ...rows.scorers import MetricFunction
-from ..execution.generators import generator_states, restore_generators
-from ..tracing.trace import SeenScore
-from ..tracing.watching import Pair
+from hexdag_lab.core.evidence.digits import rounded_pair
+from hexdag_lab.core.evidence.finding import Finding, failed, passed
+from hexdag_lab.plain_files.rows.scorers import MetricFunction
+from hexdag_lab.plain_files.running.execution.generators import generator_states, restore_generators
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+from hexdag_lab.plain_files.running.tracing.watching import Pair
+
 from .choosing import ScoreCandidate
 
 TOLERANCE = 1e-4  #: relative; her code may compute in float32, or on other threads

@@ -10,7 +10,7 @@ from typing import Any
 
 from jupyter_core.paths import jupyter_path
 
-from ....core.base.safe_text import safe_line
+from hexdag_lab.core.base.safe_text import safe_line
 
 _DEFAULT_KERNELS = ("", "python", "python3")  #: every environment has its own kernel of this name
 

@@ -6,11 +6,12 @@ import ast
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from ....core.dag.code.slicing import bound_by, changed_by, read_by
-from ....core.dag.code.syntax import Function, run_at_once
-from ..execution.waiting import WaitKind
-from ..tracing.following import CROSS_VALIDATIONS
-from ..tracing.watching import is_metric
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, read_by
+from hexdag_lab.core.dag.code.syntax import Function, run_at_once
+from hexdag_lab.plain_files.running.execution.waiting import WaitKind
+from hexdag_lab.plain_files.running.tracing.following import CROSS_VALIDATIONS
+from hexdag_lab.plain_files.running.tracing.watching import is_metric
+
 from .plain_run import PlainRun
 
 _SCORING = {"classification_report", "evaluate", "score", *CROSS_VALIDATIONS}

@@ -11,16 +11,17 @@ from collections.abc import Sized
 from pathlib import Path
 from typing import Any
 
-from ....core.dag.code.own_code import is_own
-from ....core.dag.code.slicing import bound_by, read_by
-from ....core.dag.code.syntax import ImportStatement
-from ...rows.labels import length
-from ...rows.tables import is_table, tables_in
-from ..execution.generators import generator_states, have_moved
-from ..execution.namespace import PickledValue
-from ..execution.running import Names
-from ..tracing.loads import SlowLoad
-from ..tracing.trace import SeenResult, Trace
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.dag.code.syntax import ImportStatement
+from hexdag_lab.plain_files.rows.labels import length
+from hexdag_lab.plain_files.rows.tables import is_table, tables_in
+from hexdag_lab.plain_files.running.execution.generators import generator_states, have_moved
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.execution.running import Names
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.trace import SeenResult, Trace
+
 from .reachable_state import ReachableState
 from .statement_facts import MIN_DATA_ROWS, StatementFacts
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import ast
 
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.slicing import bound_by, leading_to
-from ....core.dag.code.syntax import ImportStatement
-from ...source.cells import CellStatement
-from ..splitters import Splitter
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.slicing import bound_by, leading_to
+from hexdag_lab.core.dag.code.syntax import ImportStatement
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from .plain_run import PlainRun
 
 

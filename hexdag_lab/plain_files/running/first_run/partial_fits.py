@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...rows.rows import hash_rows
-from ..tracing.data_flow import SeenFit
-from ..tracing.snapshots import MAX_COPIED_BYTES, size_of
+from hexdag_lab.plain_files.rows.rows import hash_rows
+from hexdag_lab.plain_files.running.tracing.data_flow import SeenFit
+from hexdag_lab.plain_files.running.tracing.snapshots import MAX_COPIED_BYTES, size_of
 
 MAX_BATCHES = 2_000
 

@@ -18,29 +18,35 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.dag.code.own_code import is_library_file
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import NameFlow, backward_slice, bound_by, read_by
-from ....core.dag.code.syntax import ImportStatement, name_nodes
-from ....worker.failures import message_of
-from ....worker.files.stamps import status
-from ...rows.tables import has_table, is_table
-from ...source.cells import CellStatement, PlainFile
-from ...source.lfs import explain_pointer
-from ...source.namesakes import find_namesakes
-from ..confinement.child import CellProgress, FailedCell
-from ..confinement.copied_files import IN_PLACE
-from ..confinement.private_copy import PrivateCopy, project_folders
-from ..execution.generators import GeneratorStates, generator_states, pin_generators, watch_seeding
-from ..execution.namespace import FrozenNames, freeze_namespace
-from ..execution.running import Leniency, Names, NestedImprove, attempt, draws, enter
-from ..execution.waiting import EndlessWait, WaitKind, watch_input
-from ..tracing import hooks
-from ..tracing.instrument import instrument_statement
-from ..tracing.loads import SlowLoad, code_digest
-from ..tracing.own_modules import module_finder
-from ..tracing.watching import watcher
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import NameFlow, backward_slice, bound_by, read_by
+from hexdag_lab.core.dag.code.syntax import ImportStatement, name_nodes
+from hexdag_lab.plain_files.rows.tables import has_table, is_table
+from hexdag_lab.plain_files.running.confinement.child import CellProgress, FailedCell
+from hexdag_lab.plain_files.running.confinement.copied_files import IN_PLACE
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy, project_folders
+from hexdag_lab.plain_files.running.execution.generators import (
+    GeneratorStates,
+    generator_states,
+    pin_generators,
+    watch_seeding,
+)
+from hexdag_lab.plain_files.running.execution.namespace import FrozenNames, freeze_namespace
+from hexdag_lab.plain_files.running.execution.running import Leniency, Names, NestedImprove, attempt, draws, enter
+from hexdag_lab.plain_files.running.execution.waiting import EndlessWait, WaitKind, watch_input
+from hexdag_lab.plain_files.running.tracing import hooks
+from hexdag_lab.plain_files.running.tracing.instrument import instrument_statement
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad, code_digest
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+from hexdag_lab.plain_files.running.tracing.watching import watcher
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
+from hexdag_lab.plain_files.source.lfs import explain_pointer
+from hexdag_lab.plain_files.source.namesakes import find_namesakes
+from hexdag_lab.worker.failures import message_of
+from hexdag_lab.worker.files.stamps import status
+
 from .file_accesses import FileRecorder
 from .kernels import other_environment
 from .load_watch import LoadWatch

@@ -10,31 +10,32 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.base.wording import listed
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.own_code import FILE_NODES
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import leading_to
-from ....core.dag.code.syntax import body_of, lines_of
-from ....core.evidence.finding import Finding, remark
-from ....core.studies.file_plan import FilePlan
-from ....core.studies.plan_parts import CellNames, CodeContext, FirstRunFacts, ModelFacts
-from ....worker.files.watch import FileRead
-from ...rows.labels import are_equal, repeated_rows
-from ...rows.scorers import Scorer
-from ...source.cell_names import first_lines
-from ...source.cells import PlainFile
-from ...source.request import FileRequest
-from ..confinement.private_copy import PrivateCopy
-from ..execution.namespace import PickledValue
-from ..replay.program import FileProgram, ScoreMatch, SideStatement, statement_keys
-from ..replay.replay import installed_modules
-from ..splitters import Splitter
-from ..tracing.loads import SlowLoad
-from ..tracing.own_modules import module_finder
-from ..tracing.trace import Resampling, RunMoment, Trace
-from ..tracing.watching import watcher
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.own_code import FILE_NODES
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import leading_to
+from hexdag_lab.core.dag.code.syntax import body_of, lines_of
+from hexdag_lab.core.evidence.finding import Finding, remark
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import CellNames, CodeContext, FirstRunFacts, ModelFacts
+from hexdag_lab.plain_files.rows.labels import are_equal, repeated_rows
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.replay.program import FileProgram, ScoreMatch, SideStatement, statement_keys
+from hexdag_lab.plain_files.running.replay.replay import installed_modules
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+from hexdag_lab.plain_files.running.tracing.trace import Resampling, RunMoment, Trace
+from hexdag_lab.plain_files.running.tracing.watching import watcher
+from hexdag_lab.plain_files.source.cell_names import first_lines
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.plain_files.source.request import FileRequest
+from hexdag_lab.worker.files.watch import FileRead
+
 from .choosing import ScoreCandidate, ScoreChoice
 from .first_record import FirstRun
 from .her_number import REPRODUCED, OtherNumber, other_number

@@ -13,10 +13,10 @@ from typing import Any
 
 import numpy as np
 
-from ....core.dag.code.own_code import is_own
-from ...rows.tables import is_table
-from ..execution.namespace import is_import
-from ..tracing import hooks
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.plain_files.rows.tables import is_table
+from hexdag_lab.plain_files.running.execution.namespace import is_import
+from hexdag_lab.plain_files.running.tracing import hooks
 
 MAX_VALUES = 5_000  #: more are data, and no settings
 _IMMUTABLE = (

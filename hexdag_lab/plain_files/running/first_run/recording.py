@@ -14,24 +14,41 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ....core.dag.code.own_code import package_of
-from ....core.runs.sandbox import MB
-from ...rows.labels import RowNumbers, length
-from ...rows.tables import is_table, keep, selected_rows, tables_in
-from ...rows.time_order import as_times
-from ...rows.units import Units
-from ..execution.generators import generator_states
-from ..execution.namespace import PickledValue
-from ..execution.waiting import EndlessWait, WaitKind
-from ..tracing.assembling import LostScore
-from ..tracing.cross_validation import CrossValidation
-from ..tracing.following import CodeFollower, OwnerCall, frames_above, her_frames, her_variables, plain_options
-from ..tracing.hooks import AnyFunction, CallSite, RawSite
-from ..tracing.models import SAVES, ScoredModel, describe_input, is_search
-from ..tracing.readers import path_of, read_at_once, read_key, replayable, source_of_call
-from ..tracing.trace import Division, Resampling, RowKey, RowSelection, RunMoment, SeenResult, SeenScore, Trace
-from ..tracing.turns import TurnRecorder
-from ..tracing.watching import MetricCall, Pair
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.plain_files.rows.labels import RowNumbers, length
+from hexdag_lab.plain_files.rows.tables import is_table, keep, selected_rows, tables_in
+from hexdag_lab.plain_files.rows.time_order import as_times
+from hexdag_lab.plain_files.rows.units import Units
+from hexdag_lab.plain_files.running.execution.generators import generator_states
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.execution.waiting import EndlessWait, WaitKind
+from hexdag_lab.plain_files.running.tracing.assembling import LostScore
+from hexdag_lab.plain_files.running.tracing.cross_validation import CrossValidation
+from hexdag_lab.plain_files.running.tracing.following import (
+    CodeFollower,
+    OwnerCall,
+    frames_above,
+    her_frames,
+    her_variables,
+    plain_options,
+)
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction, CallSite, RawSite
+from hexdag_lab.plain_files.running.tracing.models import SAVES, ScoredModel, describe_input, is_search
+from hexdag_lab.plain_files.running.tracing.readers import path_of, read_at_once, read_key, replayable, source_of_call
+from hexdag_lab.plain_files.running.tracing.trace import (
+    Division,
+    Resampling,
+    RowKey,
+    RowSelection,
+    RunMoment,
+    SeenResult,
+    SeenScore,
+    Trace,
+)
+from hexdag_lab.plain_files.running.tracing.turns import TurnRecorder
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall, Pair
+
 from .flow_recording import FlowRecorder
 
 # Loops repeat a call thousands of times, and each record holds data.

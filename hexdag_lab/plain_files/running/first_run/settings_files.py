@@ -8,11 +8,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from ....core.base.secrets import masked_settings
-from ....core.dag.code.secrets import is_secret, masked_code
-from ....worker.files.watch import FileRead
-from ..confinement.private_copy import PrivateCopy
-from ..tracing.trace import SeenResult
+from hexdag_lab.core.base.secrets import masked_settings
+from hexdag_lab.core.dag.code.secrets import is_secret, masked_code
+from hexdag_lab.plain_files.running.confinement.private_copy import PrivateCopy
+from hexdag_lab.plain_files.running.tracing.trace import SeenResult
+from hexdag_lab.worker.files.watch import FileRead
 
 MAX_SETTINGS_BYTES = 64_000
 _SETTINGS = (".cfg", ".conf", ".ini", ".py", ".sql", ".toml", ".yaml", ".yml")

@@ -8,15 +8,16 @@ from typing import Any
 
 import pandas as pd
 
-from ....core.base.safe_text import safe_line
-from ....core.base.wording import listed, shortened
-from ....core.dag.cells import Place
-from ....core.evidence.finding import Finding, Option, caution, not_run
-from ...rows.labels import Array, columns_like, has_borrowed_name
-from ...rows.tables import column_names
-from ..replay.program import SavedModel, statement_keys
-from ..splitters import Splitter
-from ..tracing.models import ModelState, SeenSave
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed, shortened
+from hexdag_lab.core.dag.cells import Place
+from hexdag_lab.core.evidence.finding import Finding, Option, caution, not_run
+from hexdag_lab.plain_files.rows.labels import Array, columns_like, has_borrowed_name
+from hexdag_lab.plain_files.rows.tables import column_names
+from hexdag_lab.plain_files.running.replay.program import SavedModel, statement_keys
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.models import ModelState, SeenSave
+
 from .choosing import ScoreCandidate, ScoreChoice
 from .plain_run import PlainRun
 

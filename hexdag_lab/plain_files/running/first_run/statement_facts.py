@@ -14,15 +14,21 @@ from typing import Any
 
 import numpy as np
 
-from ....core.dag.code.own_code import is_own
-from ....core.dag.code.slicing import bound_by, changed_by, read_by
-from ....core.dag.code.syntax import Function, ImportStatement
-from ...rows.labels import length, take
-from ...rows.tables import digest_tables, has_table, tables_in
-from ..execution.generators import GeneratorStates, generator_states, have_moved, moved_generators
-from ..execution.namespace import is_import, reached
-from ..execution.running import Names, shows
-from ..replay.program import SideStatement
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, read_by
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
+from hexdag_lab.plain_files.rows.labels import length, take
+from hexdag_lab.plain_files.rows.tables import digest_tables, has_table, tables_in
+from hexdag_lab.plain_files.running.execution.generators import (
+    GeneratorStates,
+    generator_states,
+    have_moved,
+    moved_generators,
+)
+from hexdag_lab.plain_files.running.execution.namespace import is_import, reached
+from hexdag_lab.plain_files.running.execution.running import Names, shows
+from hexdag_lab.plain_files.running.replay.program import SideStatement
+
 from .file_accesses import FileAccesses
 
 SAMPLE_ROWS = 100

@@ -9,13 +9,14 @@ from __future__ import annotations
 import ast
 from math import isnan
 
-from ....core.base.errors import Refused
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
-from ...rows.labels import codes_of
-from ..splitters import Splitter
-from ..tracing.assembling import LostScore
-from ..tracing.trace import SeenScore
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
+from hexdag_lab.plain_files.rows.labels import codes_of
+from hexdag_lab.plain_files.running.splitters import Splitter
+from hexdag_lab.plain_files.running.tracing.assembling import LostScore
+from hexdag_lab.plain_files.running.tracing.trace import SeenScore
+
 from .plain_run import PlainRun
 
 AS_NODES = 'write the steps as @hx.node functions, and call run.improve (see "Studies" in the manual)'

@@ -9,12 +9,12 @@ from typing import Any
 
 import numpy as np
 
-from ...rows.labels import Array, RowNumbers
-from ...rows.tables import digest_tables
-from ..splitters.deal import DealtBacktest, calls_of_windows, digest_rows
-from ..tracing.following import OwnerCall
-from ..tracing.hooks import RawSite
-from ..tracing.turns import pack_rows
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.rows.tables import digest_tables
+from hexdag_lab.plain_files.running.splitters.deal import DealtBacktest, calls_of_windows, digest_rows
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
+from hexdag_lab.plain_files.running.tracing.hooks import RawSite
+from hexdag_lab.plain_files.running.tracing.turns import pack_rows
 
 MAX_KEPT_FITS = 8
 

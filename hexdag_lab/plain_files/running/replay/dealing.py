@@ -14,13 +14,13 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ....core.base.errors import SchemaError
-from ....core.dag.code.own_code import package_of
-from ...probes.false_labels import replace_labels
-from ...probes.later_rows import reverse_rows
-from ...probes.row_order import reorder_rows
-from ...rows.labels import RowNumbers, length, take
-from ...rows.tables import (
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.plain_files.probes.false_labels import replace_labels
+from hexdag_lab.plain_files.probes.later_rows import reverse_rows
+from hexdag_lab.plain_files.probes.row_order import reorder_rows
+from hexdag_lab.plain_files.rows.labels import RowNumbers, length, take
+from hexdag_lab.plain_files.rows.tables import (
     ValuePath,
     column_names,
     digest_tables,
@@ -32,12 +32,13 @@ from ...rows.tables import (
     with_member,
     write_column,
 )
-from ..execution.generators import restore_some_generators, seed_unseeded
-from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
-from ..tracing.hooks import AnyFunction, CallSite, RawSite
-from ..tracing.loads import SlowLoad
-from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
-from ..tracing.watching import Pair
+from hexdag_lab.plain_files.running.execution.generators import restore_some_generators, seed_unseeded
+from hexdag_lab.plain_files.running.tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction, CallSite, RawSite
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
+from hexdag_lab.plain_files.running.tracing.watching import Pair
+
 from .backtest_replay import BacktestReplay
 from .lags import LagCalls, LagKey, may_make_lag, restore_lags
 from .program import ARGUMENTS, VARIABLES, DealtFit, FileProgram, Start

@@ -6,8 +6,8 @@ import ast
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ....core.base.errors import SchemaError
-from ....core.dag.code.syntax import Function, ImportStatement
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
 
 Bodies = Mapping[str, Sequence[ast.stmt]]
 """The top-level statements of each module by its path, and those of her file as ""."""

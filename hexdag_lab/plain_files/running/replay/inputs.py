@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ...rows.labels import Array, RowNumbers
-from ...rows.scorers import Scorer
-from ..tracing.readers import ReadKey
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.rows.scorers import Scorer
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+
 from .program import DealtFit, FileProgram, Start
 
 

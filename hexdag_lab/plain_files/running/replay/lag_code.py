@@ -5,8 +5,9 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterable, Iterator, Sequence
 
-from ....core.base.errors import SchemaError
-from ..tracing.instrument import site_text
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.plain_files.running.tracing.instrument import site_text
+
 from .frozen_code import Bodies
 from .lags import LagKey
 

@@ -13,11 +13,11 @@ from collections.abc import Callable, Mapping, Sequence
 from numbers import Number
 from typing import Any, NamedTuple
 
-from ....core.base.errors import SchemaError
-from ....core.dag.code.own_code import package_of
-from ...rows.labels import Array, RowNumbers, length
-from ...rows.tables import column_names, is_table, read_column, write_column
-from ..tracing.following import OwnerCall
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, length
+from hexdag_lab.plain_files.rows.tables import column_names, is_table, read_column, write_column
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
 
 _LIBRARIES = ("numpy", "pandas", "polars")
 #: The calls that can give a row the value of another. Only their results tell whether they do.

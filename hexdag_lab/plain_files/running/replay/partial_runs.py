@@ -6,11 +6,12 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ...rows.tables import digest_tables
-from ...source.cells import CellStatement
-from ..execution.running import Names
-from ..tracing.following import OwnerCall, her_variables
-from ..tracing.models import wrapped_by
+from hexdag_lab.plain_files.rows.tables import digest_tables
+from hexdag_lab.plain_files.running.execution.running import Names
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.plain_files.running.tracing.models import wrapped_by
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from .program import DealtFit, EditedProgram, FileProgram, SideStatement, Start
 from .replay import ProgramReplay
 

@@ -9,21 +9,22 @@ import ast
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.syntax import lines_of
-from ....core.runs.sandbox import Sandbox
-from ...rows.labels import Array, RowNumbers
-from ...rows.tables import ValuePath
-from ...source.cells import CellStatement, PlainFile
-from ..execution.generators import GeneratorStates
-from ..execution.namespace import FrozenNames, PickledValue
-from ..splitters.deal import Deal
-from ..tracing.following import CallRoute
-from ..tracing.loads import SlowLoad
-from ..tracing.model_description import ModelDescription
-from ..tracing.own_modules import OwnModule
-from ..tracing.readers import ReadKey
-from ..tracing.watching import Pair
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import lines_of
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.rows.tables import ValuePath
+from hexdag_lab.plain_files.running.execution.generators import GeneratorStates
+from hexdag_lab.plain_files.running.execution.namespace import FrozenNames, PickledValue
+from hexdag_lab.plain_files.running.splitters.deal import Deal
+from hexdag_lab.plain_files.running.tracing.following import CallRoute
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad
+from hexdag_lab.plain_files.running.tracing.model_description import ModelDescription
+from hexdag_lab.plain_files.running.tracing.own_modules import OwnModule
+from hexdag_lab.plain_files.running.tracing.readers import ReadKey
+from hexdag_lab.plain_files.running.tracing.watching import Pair
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
+
 from .frozen_code import FrozenBody
 from .lags import LagPatch
 

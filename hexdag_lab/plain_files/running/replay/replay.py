@@ -14,23 +14,24 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.base.errors import SchemaError
-from ....core.base.speedups import in_bulk
-from ....core.dag.cells import is_notebook, place
-from ....core.dag.code.own_code import is_library_file
-from ...rows.labels import Array, are_equal, length, take
-from ...source.cells import CellStatement
-from ..confinement.private_files import private_files
-from ..execution.generators import pin_generators, restore_some_generators, watch_seeding
-from ..execution.running import Names, attempt, close_figures, enter
-from ..tracing import hooks
-from ..tracing.cross_validation import CrossValidation
-from ..tracing.following import OwnerCall
-from ..tracing.instrument import instrument_statement
-from ..tracing.loads import SlowLoad, loads_within
-from ..tracing.models import is_search
-from ..tracing.own_modules import module_finder
-from ..tracing.watching import MetricCall, watcher
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.core.dag.cells import is_notebook, place
+from hexdag_lab.core.dag.code.own_code import is_library_file
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, length, take
+from hexdag_lab.plain_files.running.confinement.private_files import private_files
+from hexdag_lab.plain_files.running.execution.generators import pin_generators, restore_some_generators, watch_seeding
+from hexdag_lab.plain_files.running.execution.running import Names, attempt, close_figures, enter
+from hexdag_lab.plain_files.running.tracing import hooks
+from hexdag_lab.plain_files.running.tracing.cross_validation import CrossValidation
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall
+from hexdag_lab.plain_files.running.tracing.instrument import instrument_statement
+from hexdag_lab.plain_files.running.tracing.loads import SlowLoad, loads_within
+from hexdag_lab.plain_files.running.tracing.models import is_search
+from hexdag_lab.plain_files.running.tracing.own_modules import module_finder
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall, watcher
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from .dealing import Dealer
 from .program import NAMES, DealtFit, EditedProgram, FileProgram, SideStatement, Start, statement_keys
 from .scheduling import indexes_from, needed_statements

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...probes.saved_model import ModelSave
-from ..tracing.following import CodeFollower, OwnerCall
-from ..tracing.hooks import AnyFunction
-from ..tracing.models import SAVES, ScoredModel, SeenModels
+from hexdag_lab.plain_files.probes.saved_model import ModelSave
+from hexdag_lab.plain_files.running.tracing.following import CodeFollower, OwnerCall
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction
+from hexdag_lab.plain_files.running.tracing.models import SAVES, ScoredModel, SeenModels
 
 
 class SaveFollower(CodeFollower):

@@ -5,9 +5,10 @@ from __future__ import annotations
 import ast
 from collections.abc import Sequence
 
-from ....core.base.errors import SchemaError
-from ....core.dag.code.slicing import backward_slice, bound_by, flows_of, read_by
-from ....core.dag.code.syntax import Function, ImportStatement, body_of, name_nodes, single_imports
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.slicing import backward_slice, bound_by, flows_of, read_by
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, body_of, name_nodes, single_imports
+
 from .frozen_code import Bodies, check_frozen
 from .lag_code import check_lags
 from .program import EditedProgram, FileProgram, Start, statement_keys

@@ -9,23 +9,24 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
-from ....core.runs.model_arguments import DroppedArgument, dropped_arguments
-from ...probes.saved_model import ModelSave, why_not_saved
-from ...rows.labels import are_alike, are_equal, length
-from ...source.cells import CellStatement, PlainFile
-from ..confinement.private_files import private_files
-from ..execution.generators import generator_states, has_other_seeded_state, have_moved
-from ..execution.running import Leniency, Names, attempt
-from ..tracing.cross_validation import CrossValidation
-from ..tracing.following import OwnerCall, plain_options
-from ..tracing.hooks import AnyFunction, CallSite
-from ..tracing.instrument import instrument_statement
-from ..tracing.model_description import describe_changed_inputs
-from ..tracing.models import SAVES, ScoredModel, SeenModels, is_search
-from ..tracing.readers import path_of
-from ..tracing.watching import MetricCall
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
+from hexdag_lab.core.runs.model_arguments import DroppedArgument, dropped_arguments
+from hexdag_lab.plain_files.probes.saved_model import ModelSave, why_not_saved
+from hexdag_lab.plain_files.rows.labels import are_alike, are_equal, length
+from hexdag_lab.plain_files.running.confinement.private_files import private_files
+from hexdag_lab.plain_files.running.execution.generators import generator_states, has_other_seeded_state, have_moved
+from hexdag_lab.plain_files.running.execution.running import Leniency, Names, attempt
+from hexdag_lab.plain_files.running.tracing.cross_validation import CrossValidation
+from hexdag_lab.plain_files.running.tracing.following import OwnerCall, plain_options
+from hexdag_lab.plain_files.running.tracing.hooks import AnyFunction, CallSite
+from hexdag_lab.plain_files.running.tracing.instrument import instrument_statement
+from hexdag_lab.plain_files.running.tracing.model_description import describe_changed_inputs
+from hexdag_lab.plain_files.running.tracing.models import SAVES, ScoredModel, SeenModels, is_search
+from hexdag_lab.plain_files.running.tracing.readers import path_of
+from hexdag_lab.plain_files.running.tracing.watching import MetricCall
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
+
 from .program import DealtFit, EditedProgram, FileProgram, SavedModel, SideStatement, Start, statement_keys
 from .replay import ProgramReplay
 from .saved_model import SaveFollower, describe_saves

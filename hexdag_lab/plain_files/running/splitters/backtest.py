@@ -14,11 +14,12 @@ from typing import Any, ClassVar, NamedTuple, Self
 
 import numpy as np
 
-from ...rows.arrangement import Fold
-from ...rows.labels import RowNumbers, length
-from ...rows.time_order import InTime, find_time
-from ..tracing.trace import RowSelection, SeenScore, Trace
-from ..tracing.turns import Turn, pack_rows
+from hexdag_lab.plain_files.rows.arrangement import Fold
+from hexdag_lab.plain_files.rows.labels import RowNumbers, length
+from hexdag_lab.plain_files.rows.time_order import InTime, find_time
+from hexdag_lab.plain_files.running.tracing.trace import RowSelection, SeenScore, Trace
+from hexdag_lab.plain_files.running.tracing.turns import Turn, pack_rows
+
 from .deal import Deal, DealtBacktest, calls_of_windows, digest_rows
 from .her_folds import MAX_BUNDLES
 from .splitter import ScoredLabels, Splitter, all_labels, tables_of

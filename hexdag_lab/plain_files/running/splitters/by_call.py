@@ -7,10 +7,11 @@ from typing import Any, NamedTuple, Self
 
 import numpy as np
 
-from ...rows.arrangement import Arrangement, Fold
-from ...rows.labels import Array, RowNumbers, column_of, source_column, take
-from ...rows.time_order import by_position
-from ..tracing.trace import Division, RunMoment, Trace
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, column_of, source_column, take
+from hexdag_lab.plain_files.rows.time_order import by_position
+from hexdag_lab.plain_files.running.tracing.trace import Division, RunMoment, Trace
+
 from .deal import Deal
 from .splitter import ScoredLabels, Splitter, all_labels
 

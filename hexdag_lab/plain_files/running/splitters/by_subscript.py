@@ -7,12 +7,13 @@ from typing import Any, Self
 
 import numpy as np
 
-from ....core.base.errors import Refused
-from ....core.dag.code.secrets import masked_code
-from ...rows.arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
-from ...rows.labels import Array, RowNumbers, length
-from ...rows.time_order import InTime, find_time
-from ..tracing.trace import RowSelection, Trace
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, length
+from hexdag_lab.plain_files.rows.time_order import InTime, find_time
+from hexdag_lab.plain_files.running.tracing.trace import RowSelection, Trace
+
 from .deal import Deal
 from .splitter import ScoredLabels, Splitter, all_labels, tables_of
 

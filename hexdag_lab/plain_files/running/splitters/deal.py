@@ -6,9 +6,9 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
-from ...rows.labels import Array, RowNumbers, are_equal
-from ...rows.tables import ValuePath
-from ..tracing.watching import Pair
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, are_equal
+from hexdag_lab.plain_files.rows.tables import ValuePath
+from hexdag_lab.plain_files.running.tracing.watching import Pair
 
 
 class DealtBacktest(NamedTuple):

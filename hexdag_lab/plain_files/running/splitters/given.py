@@ -8,11 +8,12 @@ from typing import Any, NamedTuple, Self
 import numpy as np
 import pandas as pd
 
-from ...rows.arrangement import Arrangement, Fold, find_groups
-from ...rows.labels import RowNumbers, column_of, length, places_of
-from ...rows.tables import ValuePath, as_frame, column_names, tables_in
-from ...rows.time_order import find_time
-from ..tracing.trace import RunMoment, Trace
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold, find_groups
+from hexdag_lab.plain_files.rows.labels import RowNumbers, column_of, length, places_of
+from hexdag_lab.plain_files.rows.tables import ValuePath, as_frame, column_names, tables_in
+from hexdag_lab.plain_files.rows.time_order import find_time
+from hexdag_lab.plain_files.running.tracing.trace import RunMoment, Trace
+
 from .deal import Deal
 from .splitter import ScoredLabels, Splitter
 

@@ -7,10 +7,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Self
 
-from ...rows.arrangement import Arrangement, Fold
-from ...rows.labels import Array, RowNumbers, column_of, length, places_of, take
-from ...rows.tables import ValuePath
-from ..tracing.trace import RowSelection, RunMoment, SeenScore, Trace
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, column_of, length, places_of, take
+from hexdag_lab.plain_files.rows.tables import ValuePath
+from hexdag_lab.plain_files.running.tracing.trace import RowSelection, RunMoment, SeenScore, Trace
+
 from .deal import Deal
 
 

@@ -7,7 +7,8 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
-from ...rows.labels import as_array, length
+from hexdag_lab.plain_files.rows.labels import as_array, length
+
 from . import hooks
 from .counts import Count, CountedPart, Tallies
 from .hooks import CallSite, CodeListener, RawSite

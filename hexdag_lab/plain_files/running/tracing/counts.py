@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...rows.labels import Array, as_array
-from ...rows.units import Units
+from hexdag_lab.plain_files.rows.labels import Array, as_array
+from hexdag_lab.plain_files.rows.units import Units
+
 from .hooks import RawSite
 from .watching import MetricCall, MetricSource
 

@@ -9,10 +9,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...rows.labels import Array, RowNumbers, as_array, length, take
-from ...rows.scorers import OwnCall
-from ...rows.tables import keep
-from ..execution.generators import generator_states, restore_generators
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, as_array, length, take
+from hexdag_lab.plain_files.rows.scorers import OwnCall
+from hexdag_lab.plain_files.rows.tables import keep
+from hexdag_lab.plain_files.running.execution.generators import generator_states, restore_generators
+
 from .following import OwnerCall
 from .hooks import CallSite
 from .models import is_search

@@ -6,7 +6,8 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from ....core.runs.sandbox import MB
+from hexdag_lab.core.runs.sandbox import MB
+
 from .hooks import CallSite
 from .snapshots import Snapshots, size_of
 

@@ -14,13 +14,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.own_code import is_own, package_of
-from ...rows.labels import RowNumbers, as_array, length
-from ...rows.scorers import OwnCall
-from ...rows.tables import is_table
-from ..execution.generators import generator_states, restore_some_generators
-from ..execution.running import PLOTTING, Names
-from ..execution.waiting import WaitKind, wait_of
+from hexdag_lab.core.dag.code.own_code import is_own, package_of
+from hexdag_lab.plain_files.rows.labels import RowNumbers, as_array, length
+from hexdag_lab.plain_files.rows.scorers import OwnCall
+from hexdag_lab.plain_files.rows.tables import is_table
+from hexdag_lab.plain_files.running.execution.generators import generator_states, restore_some_generators
+from hexdag_lab.plain_files.running.execution.running import PLOTTING, Names
+from hexdag_lab.plain_files.running.execution.waiting import WaitKind, wait_of
+
 from . import hooks
 from .assembling import ScoreAssembler
 from .hooks import AnyFunction, CallSite, CodeListener, RawSite

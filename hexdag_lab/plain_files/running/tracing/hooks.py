@@ -11,7 +11,8 @@ from numbers import Integral
 from types import FrameType
 from typing import Any, NamedTuple
 
-from ..execution.waiting import EndlessWait
+from hexdag_lab.plain_files.running.execution.waiting import EndlessWait
+
 from .loaders import Sampling
 
 MAX_ITEM_PARTS = 10

@@ -8,10 +8,11 @@ import re
 from functools import lru_cache
 from typing import Any, TypeVar
 
-from ....core.dag.code.slicing import bound_by, changed_by
-from ....core.dag.code.syntax import attribute_chain
-from ...rows.units import is_half
-from ...source.cells import CellStatement
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by
+from hexdag_lab.core.dag.code.syntax import attribute_chain
+from hexdag_lab.plain_files.rows.units import is_half
+from hexdag_lab.plain_files.source.cells import CellStatement
+
 from . import hooks
 from .spellings import (
     MEANS,

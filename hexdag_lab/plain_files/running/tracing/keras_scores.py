@@ -12,9 +12,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.runs.sandbox import MB
-from ...rows.labels import Array, as_array
-from ...rows.scorers import LibraryScorer
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.plain_files.rows.labels import Array, as_array
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
+
 from .watching import MetricCall, NearValue
 
 KERAS = ("keras", "tensorflow", "tf_keras")

@@ -10,8 +10,8 @@ from typing import Any
 
 import numpy as np
 
-from ....import_hooks import on_import
-from ...rows.labels import RowNumbers
+from hexdag_lab.import_hooks import on_import
+from hexdag_lab.plain_files.rows.labels import RowNumbers
 
 
 @dataclass(eq=False)

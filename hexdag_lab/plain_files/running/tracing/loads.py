@@ -8,9 +8,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import NamedTuple
 
-from ....core.dag.code.slicing import bound_by, flows_of
-from ....core.dag.code.syntax import name_nodes
-from ..execution.namespace import PickledValue
+from hexdag_lab.core.dag.code.slicing import bound_by, flows_of
+from hexdag_lab.core.dag.code.syntax import name_nodes
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+
 from .readers import ReadKey
 from .trace import FunctionName, SeenResult
 

@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ....core.base.wording import counted, listed, shortened
-from ....core.dag.code.own_code import is_own
-from ....core.runs.model_arguments import ON_COLUMNS, ModelArguments, requirements_in
+from hexdag_lab.core.base.wording import counted, listed, shortened
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.runs.model_arguments import ON_COLUMNS, ModelArguments, requirements_in
 
 SAMPLE_ROWS = 50
 MAX_DEPTH = 6

@@ -10,9 +10,9 @@ from typing import Any
 
 import numpy as np
 
-from ....core.base.wording import shortened
-from ....core.dag.code.own_code import is_own
-from ...rows.tables import digest_tables, is_table
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.plain_files.rows.tables import digest_tables, is_table
 
 MAX_DEPTH = 12
 MAX_VALUE_LENGTH = 40  #: in a sentence

@@ -16,9 +16,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ....core.dag.code.own_code import is_own
-from ....core.studies.plan_parts import ModelInput
-from ...rows.labels import Array, are_equal, as_array, length
+from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.studies.plan_parts import ModelInput
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, length
+
 from .following import OwnerCall, her_variables
 from .hooks import CallSite, is_in_loop
 from .model_description import InputSample, ModelDescription, arguments_of

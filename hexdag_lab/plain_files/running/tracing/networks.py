@@ -8,8 +8,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.own_code import package_of
-from ...rows.labels import Array, as_array, length
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.plain_files.rows.labels import Array, as_array, length
+
 from .outputs import log_softmax
 
 TOLERANCE = 1e-4  #: relative, for float32

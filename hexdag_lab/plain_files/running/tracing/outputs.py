@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ...rows.labels import Array, are_equal, as_array, determines
+from hexdag_lab.plain_files.rows.labels import Array, are_equal, as_array, determines
 
 MAX_COMPARED_ROWS = 2_000
 

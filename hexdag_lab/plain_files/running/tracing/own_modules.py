@@ -15,11 +15,12 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-from ....core.dag.code.own_code import is_library_file, package_of
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.syntax import lines_of, parsed
-from ....pickling.module_files import NEVER_OWN
-from ....pickling.settings.library_globals import installed_in
+from hexdag_lab.core.dag.code.own_code import is_library_file, package_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.syntax import lines_of, parsed
+from hexdag_lab.pickling.module_files import NEVER_OWN
+from hexdag_lab.pickling.settings.library_globals import installed_in
+
 from . import hooks
 from .instrument import instrument
 

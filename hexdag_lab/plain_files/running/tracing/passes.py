@@ -14,9 +14,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ....core.runs.sandbox import MB
-from ...rows.labels import Array, RowNumbers, length, take
-from ...rows.scorers import LibraryScorer
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, length, take
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
+
 from .hooks import CallSite, RowSlice
 from .loaders import Sampling
 from .outputs import follows_from, is_output

@@ -9,9 +9,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ....core.runs.sandbox import MB
-from ...rows.labels import Array, length
-from ...rows.tables import keep
+from hexdag_lab.core.runs.sandbox import MB
+from hexdag_lab.plain_files.rows.labels import Array, length
+from hexdag_lab.plain_files.rows.tables import keep
 
 MAX_COPIED_BYTES = 16 * MB
 SAMPLE_ROWS = 200  #: of a larger array, which tell whether it has changed

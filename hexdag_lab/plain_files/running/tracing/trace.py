@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
-from ...rows.labels import Array, RowNumbers
-from ..execution.generators import GeneratorStates
-from ..execution.namespace import PickledValue
-from ..execution.waiting import WaitKind
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers
+from hexdag_lab.plain_files.running.execution.generators import GeneratorStates
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.running.execution.waiting import WaitKind
+
 from .assembling import LostScore
 from .cross_validation import FoldRepeat
 from .data_flow import DataFlow

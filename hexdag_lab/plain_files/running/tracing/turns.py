@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...rows.labels import RowNumbers
+from hexdag_lab.plain_files.rows.labels import RowNumbers
 
 MAX_TURNS = 5_000
 MAX_RECENT_SELECTIONS = 16

@@ -15,12 +15,13 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
-from ....core.base.speedups import in_bulk
-from ....core.dag.code.own_code import FILE_NODES, is_library_file
-from ....import_hooks import on_import
-from ...rows.labels import Array, RowNumbers, as_array, length, take
-from ...rows.scorers import DIRECTIONS, OwnCall
-from ...rows.units import Units, units_of
+from hexdag_lab.core.base.speedups import in_bulk
+from hexdag_lab.core.dag.code.own_code import FILE_NODES, is_library_file
+from hexdag_lab.import_hooks import on_import
+from hexdag_lab.plain_files.rows.labels import Array, RowNumbers, as_array, length, take
+from hexdag_lab.plain_files.rows.scorers import DIRECTIONS, OwnCall
+from hexdag_lab.plain_files.rows.units import Units, units_of
+
 from .hooks import batch_drawn
 from .instrument import MAX_CALL_LENGTH
 from .loaders import watch_loaders

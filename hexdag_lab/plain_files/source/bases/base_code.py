@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from ....core.dag.cells import Prompts
-from ....file_changes.history.code import FileCode
-from ....file_changes.history.settings import UNKNOWN, FileSettings, text_of
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.settings import UNKNOWN, FileSettings, text_of
 
 
 class BaseCode(NamedTuple):

@@ -6,11 +6,12 @@ import re
 from collections.abc import Sequence
 from pathlib import PurePath
 
-from ....core.base.wording import listed
-from ....core.dag.forms.seeds import is_seed
-from ....file_changes.history.code import FileCode, changed_settings, has_same_statements
-from ....file_changes.history.settings import changed_variables, path_of, spell_name, text_of
-from ....worker.files.stamps import UNSTEADY
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.dag.forms.seeds import is_seed
+from hexdag_lab.file_changes.history.code import FileCode, changed_settings, has_same_statements
+from hexdag_lab.file_changes.history.settings import changed_variables, path_of, spell_name, text_of
+from hexdag_lab.worker.files.stamps import UNSTEADY
+
 from .base_code import BaseCode
 
 MAX_NAMED_FILES = 3

@@ -9,16 +9,17 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ....core.base.errors import Refused
-from ....core.dag.cells import is_notebook
-from ....core.evidence.finding import Finding, caution, remark
-from ....core.runs.files import Files, Site
-from ....file_changes.history.code import FileCode, changed_settings, has_same_statements, is_same_version
-from ....file_changes.history.history import FileHistory
-from ....file_changes.history.reading import read_code
-from ....file_changes.history.settings import path_of
-from ....file_changes.history.version import FileVersion
-from ....worker.files.stamps import Disk
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.evidence.finding import Finding, caution, remark
+from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.file_changes.history.code import FileCode, changed_settings, has_same_statements, is_same_version
+from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.file_changes.history.settings import path_of
+from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.worker.files.stamps import Disk
+
 from .base_code import BaseCode
 from .base_settings import spell_names, with_own_settings
 from .committed import committed_cells, committed_modules, committed_settings, explain_edit_of_older_half

@@ -10,11 +10,11 @@ from contextlib import suppress
 from difflib import SequenceMatcher
 from pathlib import Path
 
-from ....core.base.errors import Refused
-from ....core.dag.cells import statements_of
-from ....file_changes.history.code import FileCode
-from ....file_changes.history.paired import cells_as, present_cells
-from ....file_changes.history.settings import (
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.paired import cells_as, present_cells
+from hexdag_lab.file_changes.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
     FileSettings,
@@ -23,8 +23,9 @@ from ....file_changes.history.settings import (
     name_of,
     path_of,
 )
-from ....lab.pull.changed_cells import cells_that_run
-from ....lab.pull.documents import Document, document_of
+from hexdag_lab.lab.pull.changed_cells import cells_that_run
+from hexdag_lab.lab.pull.documents import Document, document_of
+
 from .base_code import BaseCode
 from .base_settings import TABLE_SUFFIXES
 from .revision import GitRevision

@@ -11,8 +11,8 @@ from hashlib import file_digest
 from pathlib import Path
 from typing import NamedTuple
 
-from ....core.base.errors import Refused
-from ..lfs import MAX_POINTER_BYTES, pointed_hash
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.plain_files.source.lfs import MAX_POINTER_BYTES, pointed_hash
 
 SHORT_ID_LENGTH = 10
 _OTHER_BASES = "name a version's number or another file"

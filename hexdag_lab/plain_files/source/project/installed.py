@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterable, Iterator
 from importlib.metadata import Distribution, PackageNotFoundError, distribution
 
-from ....core.dag.code.own_code import THIS
+from hexdag_lab.core.dag.code.own_code import THIS
+
 from .requirements import package_in
 
 #: Packages that conda or another build names in another way than the installed one.

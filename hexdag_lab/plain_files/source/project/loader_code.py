@@ -10,10 +10,11 @@ from functools import cached_property
 from hashlib import sha256
 from pathlib import Path, PurePath
 
-from ....built_in_agents.tuner.reading import called_name
-from ....core.base.errors import HexdagError
-from ....core.dag.code.syntax import string_of
-from ....lab.pull.changed_cells import read_cells
+from hexdag_lab.built_in_agents.tuner.reading import called_name
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.dag.code.syntax import string_of
+from hexdag_lab.lab.pull.changed_cells import read_cells
+
 from .code_files import CodeFile, texts_behind
 
 MAX_MODULES = 20

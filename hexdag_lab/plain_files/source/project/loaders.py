@@ -10,9 +10,10 @@ from fnmatch import fnmatchcase
 from pathlib import Path, PurePath
 from typing import NamedTuple
 
-from ....built_in_agents.tuner.reading import called_name
-from ....built_in_agents.tuner.usage import needs_in
-from ....core.dag.code.syntax import Function
+from hexdag_lab.built_in_agents.tuner.reading import called_name
+from hexdag_lab.built_in_agents.tuner.usage import needs_in
+from hexdag_lab.core.dag.code.syntax import Function
+
 from .code_files import Bindings, CodeFile, code_files, has_prediction, merge_bindings, name_of, texts_behind
 
 _LOADS = frozenset({"load", "loads", "read_pickle", "load_model", "Booster", "Unpickler"})

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ....text_files import read_text
+from hexdag_lab.text_files import read_text
 
 MAX_INCLUDES = 3  #: files that name each other with `-r`, in a row
 _FILE_NAME = re.compile(

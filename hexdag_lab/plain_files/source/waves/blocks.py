@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.syntax import ImportStatement, has_no_effect, lines_of
-from ....file_changes.history.own_calls import sort_cells
-from ..cells import CellStatement, PlainFile
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.syntax import ImportStatement, has_no_effect, lines_of
+from hexdag_lab.file_changes.history.own_calls import sort_cells
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
 
 MIN_PARAGRAPHS = 3  #: with fewer, her blank lines tell nothing of the steps of her script
 

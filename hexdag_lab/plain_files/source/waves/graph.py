@@ -6,13 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from textwrap import dedent
 
-from ....core.base.errors import Refused
-from ....core.dag.cell_graph import CellEdge, CellGraph, CellNode
-from ....core.dag.cells import is_notebook, place
-from ....core.dag.code.dependencies import NameSource, depended_on, sources_of
-from ....core.dag.code.secrets import masked_code
-from ....core.evidence.file_check import MainScore
-from ..cells import CellStatement, PlainFile
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.cell_graph import CellEdge, CellGraph, CellNode
+from hexdag_lab.core.dag.cells import is_notebook, place
+from hexdag_lab.core.dag.code.dependencies import NameSource, depended_on, sources_of
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.plain_files.source.cells import CellStatement, PlainFile
+
 from .blocks import CodeBlock, blocks_of
 from .titles import name_block
 

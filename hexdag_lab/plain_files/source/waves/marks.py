@@ -7,12 +7,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
-from ....core.base.safe_text import safe_line
-from ....core.dag.cell_graph import CellGraph, CellNode
-from ....core.dag.cells import Prompts
-from ....core.evidence.file_check import FileCheck
-from ....core.evidence.finding import MARKS, Finding, worst_first
-from ..cells import PlainFile
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cell_graph import CellGraph, CellNode
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.core.evidence.finding import MARKS, Finding, worst_first
+from hexdag_lab.plain_files.source.cells import PlainFile
+
 from .graph import cell_graph
 from .titles import headings_of
 

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
 
-from ....runtime.temporary_folders import CELLS_PREFIX, is_abandoned
+from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, is_abandoned
 
 
 def _name_for(path: Path) -> str:

@@ -7,12 +7,13 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from ....core.base.safe_text import safe_line
-from ....core.dag.cells import is_notebook
-from ....core.dag.code.secrets import masked_code
-from ....core.dag.code.slicing import bound_by, changed_by
-from ....core.dag.code.syntax import ImportStatement, attribute_chain, body_of, lines_of, run_at_once
-from ....lab.pull.notebook_json import cells_of
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.dag.cells import is_notebook
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.dag.code.slicing import bound_by, changed_by
+from hexdag_lab.core.dag.code.syntax import ImportStatement, attribute_chain, body_of, lines_of, run_at_once
+from hexdag_lab.lab.pull.notebook_json import cells_of
+
 from .blocks import CodeBlock
 
 IMPORTS = "imports"  #: the title of a cell that does no more

@@ -14,10 +14,10 @@ from enum import Enum
 from math import inf
 from typing import Any
 
-from ....core.base.errors import HexdagError
-from ....core.machine.messages import Started
-from ....core.runs.attempt import AttemptId, Task
-from ....ports import ReadCode
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.messages import Started
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.ports import ReadCode
 
 STUCK_AFTER = 1.0  #: seconds without a report, after which the waiting attempts of a bundle are submitted separately
 REPEAT_TIMEOUT = 1.0  #: seconds to wait for a result that Dask computes again, before its stored copy is used

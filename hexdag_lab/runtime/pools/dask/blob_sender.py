@@ -6,8 +6,9 @@ import asyncio
 from contextlib import suppress
 from functools import partial
 
-from ....ports import Blobs
-from ....worker.dask.fetching import CHUNK_TIMEOUT, BlobChunk, ChunkWanted, receive_chunk
+from hexdag_lab.ports import Blobs
+from hexdag_lab.worker.dask.fetching import CHUNK_TIMEOUT, BlobChunk, ChunkWanted, receive_chunk
+
 from .connection import DaskConnection
 
 CHUNK_BYTES = 8 * 2**20

@@ -16,16 +16,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ....blobs import FileBlobs
-from ....core.base.errors import HexdagError, PoolUnavailable
-from ....core.runs.attempt import AttemptId
-from ....worker.dask import internals
-from ....worker.dask.board import Board, MemoryKill, begun, trail_of
-from ....worker.dask.connect import nobody_at
-from ....worker.dask.internals import PreferredHosts
-from ....worker.dask.tasks import probe
-from ...thread import cancelled, started
-from ..local.cluster import OwnCluster
+from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.core.base.errors import HexdagError, PoolUnavailable
+from hexdag_lab.core.runs.attempt import AttemptId
+from hexdag_lab.runtime.pools.local.cluster import OwnCluster
+from hexdag_lab.runtime.thread import cancelled, started
+from hexdag_lab.worker.dask import internals
+from hexdag_lab.worker.dask.board import Board, MemoryKill, begun, trail_of
+from hexdag_lab.worker.dask.connect import nobody_at
+from hexdag_lab.worker.dask.internals import PreferredHosts
+from hexdag_lab.worker.dask.tasks import probe
+
 from . import packages
 
 CONNECT_TIMEOUT = 3.5  #: seconds to wait for a running scheduler; with imports, users get an error within 5 s

@@ -10,11 +10,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import cast
 
-from ....core.base.serial import loads
-from ....core.machine.effects import Answer
-from ....core.machine.messages import CallsReported
-from ....core.runs.model_calls import Grants
-from ....worker.dask.direct_line import CHUNK, LENGTH, LineAddress, take_message
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.machine.effects import Answer
+from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.runs.model_calls import Grants
+from hexdag_lab.worker.dask.direct_line import CHUNK, LENGTH, LineAddress, take_message
 
 _ReportId = tuple[str, str, str, int, int]  # the run, the worker, the node, the fence and the number
 _log = logging.getLogger(__name__)

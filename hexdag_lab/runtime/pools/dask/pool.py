@@ -17,12 +17,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ....core.base.errors import HexdagError, NotFinished, PoolUnavailable
-from ....core.base.serial import loads
-from ....core.dag.changeset import Changeset
-from ....core.dag.dag import Dag
-from ....core.machine.effects import Answer
-from ....core.machine.messages import (
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, PoolUnavailable
+from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.effects import Answer
+from hexdag_lab.core.machine.messages import (
     CallsReported,
     Failed,
     Lost,
@@ -36,21 +36,22 @@ from ....core.machine.messages import (
     Unbegun,
     WorkerSeen,
 )
-from ....core.runs.attempt import AttemptId, Task
-from ....core.runs.surroundings import Surroundings, WorkerSurroundings
-from ....core.runs.worker import Worker, WorkerState
-from ....core.studies.terms import is_study
-from ....ports import Blobs, Put, ReadCode
-from ....worker.dask import internals, lab_worker
-from ....worker.dask.attempt_runner import labs_here
-from ....worker.dask.fetching import ChunkWanted
-from ....worker.dask.resources import needed
-from ....worker.dask.tasks import held_keys, picked, version_keys
-from ....worker.dask.unstarted import Rerun
-from ....worker.versions import VersionWanted
-from ...thread import cancelled, set_within
-from ..local.libraries import FIRST_WORKER
-from ..priority import Priorities
+from hexdag_lab.core.runs.attempt import AttemptId, Task
+from hexdag_lab.core.runs.surroundings import Surroundings, WorkerSurroundings
+from hexdag_lab.core.runs.worker import Worker, WorkerState
+from hexdag_lab.core.studies.terms import is_study
+from hexdag_lab.ports import Blobs, Put, ReadCode
+from hexdag_lab.runtime.pools.local.libraries import FIRST_WORKER
+from hexdag_lab.runtime.pools.priority import Priorities
+from hexdag_lab.runtime.thread import cancelled, set_within
+from hexdag_lab.worker.dask import internals, lab_worker
+from hexdag_lab.worker.dask.attempt_runner import labs_here
+from hexdag_lab.worker.dask.fetching import ChunkWanted
+from hexdag_lab.worker.dask.resources import needed
+from hexdag_lab.worker.dask.tasks import held_keys, picked, version_keys
+from hexdag_lab.worker.dask.unstarted import Rerun
+from hexdag_lab.worker.versions import VersionWanted
+
 from .attempts import AttemptRecord, Attempts, DaskTask
 from .blob_sender import BlobSender
 from .connection import DaskConnection

@@ -11,15 +11,16 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
-from ....core.runs.attempt import Task
-from ....core.runs.bundle import KindMeasure, bundled
-from ....core.runs.pinned import key_for
-from ....core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
-from ....pickling.ship import is_async_code
-from ....ports import ReadCode
-from ....worker.dask.lending import ASYNC, run_mark
-from ....worker.dask.tasks import run_bundle, run_task
-from ....worker.surroundings.process import save
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.bundle import KindMeasure, bundled
+from hexdag_lab.core.runs.pinned import key_for
+from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
+from hexdag_lab.pickling.ship import is_async_code
+from hexdag_lab.ports import ReadCode
+from hexdag_lab.worker.dask.lending import ASYNC, run_mark
+from hexdag_lab.worker.dask.tasks import run_bundle, run_task
+from hexdag_lab.worker.surroundings.process import save
+
 from .connection import DaskConnection
 
 LARGE_CODE = 16 * 1024  #: bytes; larger code is sent once per worker, not with each task

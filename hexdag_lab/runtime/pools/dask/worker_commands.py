@@ -12,23 +12,24 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ....core.base.errors import Refused
-from ....core.base.serial import dumps
-from ....core.base.wording import first_few
-from ....core.dag.cells import CELLS, has_regions
-from ....core.dag.changeset import Changeset
-from ....core.dag.code.packages import not_installed
-from ....core.dag.dag import Dag
-from ....core.machine.effects import Answer
-from ....core.runs.attempt import AttemptId
-from ....core.runs.worker import WORKER_MEMORY
-from ....worker.dask import lab_worker
-from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys, withdraw
-from ....worker.dask.unstarted import hold, take_back
-from ....worker.safepoint import LeaderAnswer
-from ....worker.sandbox.confine import obstacle
-from ....worker.versions import OVER
-from ...thread import started
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.serial import dumps
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.dag.cells import CELLS, has_regions
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.packages import not_installed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.effects import Answer
+from hexdag_lab.core.runs.attempt import AttemptId
+from hexdag_lab.core.runs.worker import WORKER_MEMORY
+from hexdag_lab.runtime.thread import started
+from hexdag_lab.worker.dask import lab_worker
+from hexdag_lab.worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys, withdraw
+from hexdag_lab.worker.dask.unstarted import hold, take_back
+from hexdag_lab.worker.safepoint import LeaderAnswer
+from hexdag_lab.worker.sandbox.confine import obstacle
+from hexdag_lab.worker.versions import OVER
+
 from .connection import DaskConnection
 from .line_server import LineServer
 from .packages import FIX, distributions_of

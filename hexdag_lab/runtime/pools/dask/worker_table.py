@@ -10,12 +10,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ....core.base.wording import first_few
-from ....core.runs.attempt import Task
-from ....core.runs.value import Kept
-from ....core.runs.worker import Worker, WorkerState, has_memory
-from ....worker.dask.lab_worker import ABOUT
-from ....worker.results.recent import SMALLEST
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker, WorkerState, has_memory
+from hexdag_lab.worker.dask.lab_worker import ABOUT
+from hexdag_lab.worker.results.recent import SMALLEST
 
 MOST_SILENCE = 1.0  #: seconds of silence that one check can add; a scheduler that was blocked has heard nobody
 MOST_NAMES = 20  #: node names in one message

@@ -19,11 +19,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from ....worker.dask.resources import offered
-from ....worker.process.stdout_capture import STREAMS, shown
-from ....worker.process.system_memory import control_groups
-from ....worker.process.thread_limits import cores
-from ...temporary_folders import remove_folder
+from hexdag_lab.runtime.temporary_folders import remove_folder
+from hexdag_lab.worker.dask.resources import offered
+from hexdag_lab.worker.process.stdout_capture import STREAMS, shown
+from hexdag_lab.worker.process.system_memory import control_groups
+from hexdag_lab.worker.process.thread_limits import cores
+
 from . import head_start
 from .libraries import LibraryList
 from .processes import Child, Processes, cluster_folder

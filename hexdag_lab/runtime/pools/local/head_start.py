@@ -16,7 +16,8 @@ from pathlib import Path
 from types import FrameType
 from typing import NamedTuple
 
-from ...temporary_folders import remove_folder
+from hexdag_lab.runtime.temporary_folders import remove_folder
+
 from .processes import FORKS, Processes, child_environment, cluster_folder
 
 LIFETIME = 10.0  #: seconds after which the process is ended if no cluster has taken it

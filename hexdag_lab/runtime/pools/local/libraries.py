@@ -13,9 +13,10 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import NamedTuple
 
-from ....core.dag.code.own_code import is_installed, is_library_file
-from ....core.dag.code.syntax import body_of
-from ....pickling.ship import is_own
+from hexdag_lab.core.dag.code.own_code import is_installed, is_library_file
+from hexdag_lab.core.dag.code.syntax import body_of
+from hexdag_lab.pickling.ship import is_own
+
 from .head_start import running_cell
 
 FILE = "libraries"

@@ -19,10 +19,11 @@ from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 
-from ....core.dag.code.own_code import package_of
-from ....worker.process.system_memory import Memory
-from ....worker.surroundings.process import set_environment
-from ....worker.surroundings.settings import BACKEND
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.worker.process.system_memory import Memory
+from hexdag_lab.worker.surroundings.process import set_environment
+from hexdag_lab.worker.surroundings.settings import BACKEND
+
 from .libraries import FILE, Wanted
 from .processes import Child
 
@@ -135,7 +136,7 @@ def _import(name: str, file: str) -> None:
 
 def _prepare_cells() -> None:
     """It comes first, because some libraries look for a shell when they are imported."""
-    from ....worker.cell.shell import prepare
+    from hexdag_lab.worker.cell.shell import prepare
 
     prepare()
 

@@ -24,8 +24,8 @@ from typing import Any, NamedTuple
 
 import psutil
 
-from ....worker.process.system_memory import group_members
-from ...temporary_folders import owned
+from hexdag_lab.runtime.temporary_folders import owned
+from hexdag_lab.worker.process.system_memory import group_members
 
 FORKS = sys.platform == "linux"
 GRACE = 1.0  #: seconds for the children of a killed process to clean up

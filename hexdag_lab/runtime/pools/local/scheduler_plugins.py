@@ -22,9 +22,10 @@ from dask.utils import format_bytes
 from distributed import Scheduler
 from distributed.diagnostics.plugin import SchedulerPlugin
 
-from ....worker.dask.board import Board, MemoryKill
-from ....worker.process.system_memory import Memory, Room
-from ....worker.process.thread_limits import ALL
+from hexdag_lab.worker.dask.board import Board, MemoryKill
+from hexdag_lab.worker.process.system_memory import Memory, Room
+from hexdag_lab.worker.process.thread_limits import ALL
+
 from .processes import Child
 
 BUSY_INTERVAL, IDLE_INTERVAL = 0.1, 0.5  #: seconds between two checks

@@ -22,11 +22,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from ....core.base.errors import HexdagError, NotFinished, Refused
-from ....core.dag.changeset import Changeset
-from ....core.dag.dag import Dag
-from ....core.machine.effects import Answer
-from ....core.machine.messages import (
+from hexdag_lab.core.base.errors import HexdagError, NotFinished, Refused
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.machine.effects import Answer
+from hexdag_lab.core.machine.messages import (
     Failed,
     Lost,
     PoolChanged,
@@ -38,12 +38,12 @@ from ....core.machine.messages import (
     Unbegun,
     WorkerSeen,
 )
-from ....core.runs.attempt import AttemptId, Input, Task
-from ....core.runs.region import LABEL, Region
-from ....core.runs.surroundings import Surroundings
-from ....core.runs.value import Kept
-from ....core.runs.worker import Worker
-from ....ports import (
+from hexdag_lab.core.runs.attempt import AttemptId, Input, Task
+from hexdag_lab.core.runs.region import LABEL, Region
+from hexdag_lab.core.runs.surroundings import Surroundings
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.worker import Worker
+from hexdag_lab.ports import (
     NOT_CONFINING,
     Blobs,
     Confining,
@@ -55,8 +55,9 @@ from ....ports import (
     Writing,
     writes_results,
 )
-from ....worker.results import stored, values
-from ...thread import cancelled
+from hexdag_lab.runtime.thread import cancelled
+from hexdag_lab.worker.results import stored, values
+
 from .region_pool import RegionPool, opened
 
 DETOUR = 2.0  #: an attempt leaves the region of its inputs if it would wait there this many times longer

@@ -13,12 +13,12 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from typing import Protocol, runtime_checkable
 
-from ....core.base.errors import PoolUnavailable
-from ....core.machine.messages import PoolChanged
-from ....core.runs.region import LABEL, Reach, Region
-from ....core.runs.worker import Worker, WorkerState
-from ....ports import Pool, Put
-from ...thread import cancelled
+from hexdag_lab.core.base.errors import PoolUnavailable
+from hexdag_lab.core.machine.messages import PoolChanged
+from hexdag_lab.core.runs.region import LABEL, Reach, Region
+from hexdag_lab.core.runs.worker import Worker, WorkerState
+from hexdag_lab.ports import Pool, Put
+from hexdag_lab.runtime.thread import cancelled
 
 SILENCE_TIMEOUT = 3.0  #: seconds without an answer after which a region counts as unreachable
 MOST_SILENCE = 1.0  #: seconds of silence that one check can add; a process that was blocked has heard nobody

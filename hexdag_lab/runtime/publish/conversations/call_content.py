@@ -6,9 +6,9 @@ import json
 from itertools import takewhile
 from typing import Any, NamedTuple
 
-from ....model_calls.formats import format_of
-from ....model_calls.formats.format import ApiFormat, Json, ModelAnswer, PromptPart, as_object
-from ....model_calls.texts import CallTexts
+from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.formats.format import ApiFormat, Json, ModelAnswer, PromptPart, as_object
+from hexdag_lab.model_calls.texts import CallTexts
 
 
 class CallContent(NamedTuple):

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from ....core.base.safe_text import safe, safe_line, visible
-from ....core.base.wording import shortened
-from ....core.runs.model_calls import NO_CALLS, CallTotals
+from hexdag_lab.core.base.safe_text import safe, safe_line, visible
+from hexdag_lab.core.base.wording import shortened
+from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 
 TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question"]
 

@@ -7,20 +7,21 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ....core.base.errors import HexdagError, SchemaError
-from ....core.machine.explain import dry_runs
-from ....core.machine.state import RunState
-from ....core.runs.run import NodeRecord, NodeState
-from ....core.runs.value import DATA_CODECS, Kept
-from ....model_calls.formats.format import ModelAnswer
-from ..call_list import ModelCall
-from ..case_passes import was_stage
-from ..item_list import ItemReader, ReadBatch
-from ..replay_notes import end_in_scope
-from ..run_view import RunView, case_view, preview_in, why_no_text
-from ..step_list import RecordedStep
-from ..step_reader import StepReader
-from ..trial_reader import TrialReader
+from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.machine.explain import dry_runs
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeRecord, NodeState
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.model_calls.formats.format import ModelAnswer
+from hexdag_lab.runtime.publish.call_list import ModelCall
+from hexdag_lab.runtime.publish.case_passes import was_stage
+from hexdag_lab.runtime.publish.item_list import ItemReader, ReadBatch
+from hexdag_lab.runtime.publish.replay_notes import end_in_scope
+from hexdag_lab.runtime.publish.run_view import RunView, case_view, preview_in, why_no_text
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.runtime.publish.step_reader import StepReader
+from hexdag_lab.runtime.publish.trial_reader import TrialReader
+
 from .call_content import CallContent, ContentReader
 from .conversation import RecordedConversation
 from .rewinds import edited_step

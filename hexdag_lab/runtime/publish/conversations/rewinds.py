@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ....core.machine.state import RunState
-from ....core.machine.trials.record import TrialPlan, TrialRecord
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.trials.record import TrialPlan, TrialRecord
+
 from .conversation import RecordedConversation
 
 

@@ -11,10 +11,11 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
 
-from ....core.base.wording import counted
-from ....core.runs.model_calls import NO_CALLS, CallReceipt, CallTotals
-from ....model_calls.formats.format import PromptPart
-from ..step_list import RecordedStep
+from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.runs.model_calls import NO_CALLS, CallReceipt, CallTotals
+from hexdag_lab.model_calls.formats.format import PromptPart
+from hexdag_lab.runtime.publish.step_list import RecordedStep
+
 from .call_content import CallContent, parsed
 from .conversation import ConversationTurn, TurnRole
 

@@ -21,17 +21,18 @@ from itertools import count
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from ....base.safe_text import safe_line
-from ....base.typed import Typed
-from ....base.wording import first_few, natural
-from ...dag import Dag
-from ...structure.entry import Entry
-from ...wiring import wire
-from ..secrets import masked
-from ..source.definitions import Definition, NodeSource, file_text, import_of, needed
-from ..source.literals import Literals, bracketed, node_call, quoted
-from ..source.text_nodes import own_data
-from ..syntax import bindings, body_of, compiled, packages_in, parsed
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.typed import Typed
+from hexdag_lab.core.base.wording import first_few, natural
+from hexdag_lab.core.dag.code.secrets import masked
+from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, file_text, import_of, needed
+from hexdag_lab.core.dag.code.source.literals import Literals, bracketed, node_call, quoted
+from hexdag_lab.core.dag.code.source.text_nodes import own_data
+from hexdag_lab.core.dag.code.syntax import bindings, body_of, compiled, packages_in, parsed
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.wiring import wire
+
 from .exported_clients import is_client, runnable_client
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 

@@ -7,12 +7,12 @@ import builtins
 import symtable
 from collections.abc import Sequence
 
-from ....base.safe_text import python_lines
-from ....base.secrets import HIDDEN
-from ..identity.clients.recipe import summary_of
-from ..source.capture import MODEL_CLIENT
-from ..source.definitions import Definition
-from ..syntax import body_of, compiled, global_names
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.base.secrets import HIDDEN
+from hexdag_lab.core.dag.code.identity.clients.recipe import summary_of
+from hexdag_lab.core.dag.code.source.capture import MODEL_CLIENT
+from hexdag_lab.core.dag.code.source.definitions import Definition
+from hexdag_lab.core.dag.code.syntax import body_of, compiled, global_names
 
 
 def is_client(part: Definition) -> bool:

@@ -10,13 +10,13 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import NamedTuple
 
-from ....base.frozen import FrozenDict
-from ...changeset import Changeset, NodeChange
-from ...dag import Dag
-from ...node import NodeSpec
-from ..proposed_text.reach import file_without
-from ..source.definitions import Definition, GlobalName
-from ..source.text_nodes import own_params
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset, NodeChange
+from hexdag_lab.core.dag.code.proposed_text.reach import file_without
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
+from hexdag_lab.core.dag.code.source.text_nodes import own_params
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import NodeSpec
 
 HIDDEN = "hidden until the study has ended"
 

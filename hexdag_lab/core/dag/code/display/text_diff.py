@@ -16,24 +16,25 @@ from difflib import unified_diff
 from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
 
-from ....base.safe_text import python_lines, visible
-from ....base.wording import natural
-from ...cells import Prompts
-from ...changeset import Changeset
-from ...code_change import changed_names
-from ...dag import Dag
-from ...forms import form_of
-from ...node import REPLACED, NodeSpec
-from ...options import FOR_EACH_ITEM
-from ...structure.entry import Entry
-from ...wiring import MANY, Wire
-from ..identity.function_code import defaults_in
-from ..secrets import masked, masked_code
-from ..source.capture import SECRET, source_of_node
-from ..source.definitions import Definition, GlobalName, NodeSource, file_text
-from ..source.literals import Literals, node_options
-from ..source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
-from ..syntax import body_of
+from hexdag_lab.core.base.safe_text import python_lines, visible
+from hexdag_lab.core.base.wording import natural
+from hexdag_lab.core.dag.cells import Prompts
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.identity.function_code import defaults_in
+from hexdag_lab.core.dag.code.secrets import masked, masked_code
+from hexdag_lab.core.dag.code.source.capture import SECRET, source_of_node
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, file_text
+from hexdag_lab.core.dag.code.source.literals import Literals, node_options
+from hexdag_lab.core.dag.code.source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
+from hexdag_lab.core.dag.code.syntax import body_of
+from hexdag_lab.core.dag.code_change import changed_names
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.forms import form_of
+from hexdag_lab.core.dag.node import REPLACED, NodeSpec
+from hexdag_lab.core.dag.options import FOR_EACH_ITEM
+from hexdag_lab.core.dag.structure.entry import Entry
+from hexdag_lab.core.dag.wiring import MANY, Wire
+
 from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 

@@ -9,7 +9,7 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from ..references import is_own_code, module_of
+from hexdag_lab.core.dag.code.references import is_own_code, module_of
 
 
 def assigned_globals(setup: Any) -> frozenset[tuple[str, str]]:

@@ -15,10 +15,10 @@ from enum import Enum
 from types import BuiltinMethodType, CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
-from ....base.canon import canonical, order_of
-from ....base.errors import SchemaError
-from ..own_code import package_of
-from ..syntax import Function, attribute_chain, name_nodes, string_of
+from hexdag_lab.core.base.canon import canonical, order_of
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.syntax import Function, attribute_chain, name_nodes, string_of
 
 _EFFECTLESS = frozenset({
     *(f"builtins.{name}" for name in (

@@ -24,11 +24,12 @@ from pickle import PickleBuffer
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from ....base.canon import canonical, digest
-from ....base.moved_modules import released_name
-from ..lookups import absolute
-from ..own_code import FILE_NODES, THIS, is_own, package_of
-from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
+from hexdag_lab.core.base.canon import canonical, digest
+from hexdag_lab.core.base.moved_modules import released_name
+from hexdag_lab.core.dag.code.lookups import absolute
+from hexdag_lab.core.dag.code.own_code import FILE_NODES, THIS, is_own, package_of
+from hexdag_lab.core.dag.code.references import annotations_of, cells_of, globals_of, module_of, plain_function
+
 from .class_values import beyond, is_inside
 from .clients.finding import Unbuildable, recipe_of
 from .clients.recipe import ClientRecipe, summary_of

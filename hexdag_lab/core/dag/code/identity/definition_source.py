@@ -22,10 +22,10 @@ from contextvars import ContextVar
 from types import CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
-from ....base.safe_text import python_lines
-from ..lookups import Import, Lookups, aliases_in, lookups_in
-from ..references import codes_in
-from ..syntax import (
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.code.lookups import Import, Lookups, aliases_in, lookups_in
+from hexdag_lab.core.dag.code.references import codes_in
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     attribute_chain,
     body_of,
@@ -37,6 +37,7 @@ from ..syntax import (
     tree_or_none,
     written_defaults,
 )
+
 from .class_values import WrittenAttribute, is_inside, written_in
 
 

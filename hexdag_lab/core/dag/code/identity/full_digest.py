@@ -23,12 +23,13 @@ from itertools import islice
 from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, cast
 
-from ....base.canon import canonical
-from ..lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
-from ..own_code import THIS, is_own, package_of
-from ..packages import installed_release
-from ..references import module_of, plain_function
-from ..syntax import QUERIED, parsed
+from hexdag_lab.core.base.canon import canonical
+from hexdag_lab.core.dag.code.lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
+from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
+from hexdag_lab.core.dag.code.packages import installed_release
+from hexdag_lab.core.dag.code.references import module_of, plain_function
+from hexdag_lab.core.dag.code.syntax import QUERIED, parsed
+
 from .clients.recipe import ClientRecipe
 from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of

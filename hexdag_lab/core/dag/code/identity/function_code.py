@@ -20,13 +20,14 @@ from itertools import islice
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ....base.canon import digest, plain
-from ....base.codec import decode_data, encode_data
-from ....base.errors import SchemaError
-from ....base.secrets import MIN_KNOWN_LENGTH
-from ....base.typed import Typed, kind_of
-from ..references import is_own_code, plain_function, signature_of
-from ..secrets import masked
+from hexdag_lab.core.base.canon import digest, plain
+from hexdag_lab.core.base.codec import decode_data, encode_data
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH
+from hexdag_lab.core.base.typed import Typed, kind_of
+from hexdag_lab.core.dag.code.references import is_own_code, plain_function, signature_of
+from hexdag_lab.core.dag.code.secrets import masked
+
 from .content_digest import SCHEME, ContentDigest
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, as_written, decorators_of, own_digest, reached_digests

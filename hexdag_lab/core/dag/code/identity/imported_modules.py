@@ -21,12 +21,22 @@ from importlib.machinery import ModuleSpec
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ....base.canon import digest
-from ..lookups import IMPORTED, WHOLE, Import, Lookups, absolute, aliases_in, lookups_in, modules_imported
-from ..own_code import is_installed, package_of
-from ..packages import file_of, installed_release, place_of, spec_of_module
-from ..references import codes_in
-from ..syntax import Function, ImportStatement, compiled, tree_bytes, tree_or_none
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.dag.code.lookups import (
+    IMPORTED,
+    WHOLE,
+    Import,
+    Lookups,
+    absolute,
+    aliases_in,
+    lookups_in,
+    modules_imported,
+)
+from hexdag_lab.core.dag.code.own_code import is_installed, package_of
+from hexdag_lab.core.dag.code.packages import file_of, installed_release, place_of, spec_of_module
+from hexdag_lab.core.dag.code.references import codes_in
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, compiled, tree_bytes, tree_or_none
+
 from .class_values import WrittenAttribute, attribute_from, beyond, has_written_value, written_in
 from .definition_source import functions_in, shape_of
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from ..own_code import THIS, package_of
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
 
 #: Class names by package. Proposals, experiments, widgets and the like hold one of these.
 _LIVE = {

@@ -14,8 +14,9 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from ....base.canon import digest
-from ..references import cells_of, module_of, plain_function
+from hexdag_lab.core.base.canon import digest
+from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
+
 from .content_digest import LIMIT
 from .definition_source import source_of
 from .full_digest import IMPORT, SHELL, FullDigest

@@ -13,7 +13,8 @@ from itertools import chain
 from pickle import PickleBuffer
 from typing import Any, NamedTuple
 
-from ....base.canon import canonical, digest, order_of
+from hexdag_lab.core.base.canon import canonical, digest, order_of
+
 from .imported_modules import Module, find_module
 from .live_objects import is_live
 

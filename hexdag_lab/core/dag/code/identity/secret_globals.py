@@ -12,8 +12,9 @@ from functools import lru_cache
 from inspect import getattr_static
 from typing import Any, NamedTuple
 
-from ....base.secrets import HIDDEN, MIN_KNOWN_LENGTH, is_named_secret, secrets_among
-from ..syntax import attribute_chain, run_at_once
+from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH, is_named_secret, secrets_among
+from hexdag_lab.core.dag.code.syntax import attribute_chain, run_at_once
+
 from .clients.history import PastStatement, StatementHistory
 
 _SECRET_READERS = frozenset({"getpass", "get_password", "get_secret", "get_secret_value"})

@@ -13,15 +13,16 @@ from dataclasses import replace
 from hashlib import sha256
 from typing import Any
 
-from ....base.errors import DagError, SchemaError, error_with_fix
-from ....base.frozen import FrozenDict
-from ...changeset import Changeset, Handling
-from ...dag import Dag
-from ...node import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, NodeSpec, part_of
-from ...structure.entry import Entry, unknown_node
-from ...wiring import MANY, Wire, wire
-from ..source.text_nodes import is_text
-from ..syntax import Function, names_in
+from hexdag_lab.core.base.errors import DagError, SchemaError, error_with_fix
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset, Handling
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import Function, names_in
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, NodeSpec, part_of
+from hexdag_lab.core.dag.structure.entry import Entry, unknown_node
+from hexdag_lab.core.dag.wiring import MANY, Wire, wire
+
 from .parsing import checked_tree, without
 
 

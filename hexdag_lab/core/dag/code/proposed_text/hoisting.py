@@ -6,9 +6,18 @@ import ast
 from collections.abc import Collection, Mapping
 from itertools import takewhile
 
-from ..own_code import package_of
-from ..source.definitions import Definition, GlobalName
-from ..syntax import Function, ImportStatement, body_of, lines_of, name_nodes, names_in, single_imports
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
+from hexdag_lab.core.dag.code.syntax import (
+    Function,
+    ImportStatement,
+    body_of,
+    lines_of,
+    name_nodes,
+    names_in,
+    single_imports,
+)
+
 from .parsing import checked_tree
 from .statements import BUILTINS
 

@@ -18,19 +18,17 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from difflib import get_close_matches
 
-from ....base.errors import SchemaError
-from ....base.frozen import FrozenDict
-from ...changeset import Changeset
-from ...dag import Dag
-from ...node import SOURCE, NodeSpec
-from ..identity.imported_modules import find_module
-from ..own_code import THIS, package_of
-from ..packages import spec_of_module
-from ..source.capture import MODEL_CLIENT
-from ..source.definitions import Definition, GlobalName, needed
-from ..source.pieces import identity_of
-from ..source.text_nodes import distinct_sources, full_source, is_text
-from ..syntax import (
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.identity.imported_modules import find_module
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.dag.code.packages import spec_of_module
+from hexdag_lab.core.dag.code.source.capture import MODEL_CLIENT
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, needed
+from hexdag_lab.core.dag.code.source.pieces import identity_of
+from hexdag_lab.core.dag.code.source.text_nodes import distinct_sources, full_source, is_text
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     ImportStatement,
     attribute_chain,
@@ -43,6 +41,9 @@ from ..syntax import (
     required_imports,
     root_of,
 )
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+
 from .reach import NameGraph
 
 

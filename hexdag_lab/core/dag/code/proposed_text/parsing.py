@@ -12,11 +12,11 @@ from contextlib import suppress
 from inspect import Parameter
 from typing import Any, NamedTuple
 
-from ....base.errors import SchemaError, UnboundParameter
-from ....base.limits import MOST_NESTING, MOST_SOURCE, TOO_DEEP
-from ....base.safe_text import python_lines
-from ...node import TEXT_PARAMS, NodeSpec
-from ..syntax import Function, first_line, is_node, written_defaults
+from hexdag_lab.core.base.errors import SchemaError, UnboundParameter
+from hexdag_lab.core.base.limits import MOST_NESTING, MOST_SOURCE, TOO_DEEP
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.code.syntax import Function, first_line, is_node, written_defaults
+from hexdag_lab.core.dag.node import TEXT_PARAMS, NodeSpec
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")

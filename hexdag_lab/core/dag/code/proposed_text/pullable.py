@@ -11,12 +11,13 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Container, Iterable, Mapping
 
-from ....base.errors import SchemaError
-from ...dag import Dag
-from ...node import SOURCE, NodeSpec
-from ..source.definitions import Definition, GlobalName
-from ..source.text_nodes import is_text
-from ..syntax import Function, bound_by, names_in
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
+from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import Function, bound_by, names_in
+from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.node import SOURCE, NodeSpec
+
 from .names import is_same
 from .statements import BUILTINS, Effects, Statement, names_pulled, names_used, statements_in
 

@@ -13,13 +13,13 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
-from ....base.safe_text import python_lines
-from ...node import NodeSpec
-from ...structure.levels import reached
-from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in
-from ..source.definitions import Definition, GlobalName, import_of
-from ..source.text_nodes import distinct_sources
-from ..syntax import Function, assigned, body_of, bound_by, first_line, has_no_effect, names_in
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.code.lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in
+from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, import_of
+from hexdag_lab.core.dag.code.source.text_nodes import distinct_sources
+from hexdag_lab.core.dag.code.syntax import Function, assigned, body_of, bound_by, first_line, has_no_effect, names_in
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.levels import reached
 
 _Path = tuple[str, tuple[str, ...]]
 """A module, and the attributes that are read from it in a row. Without any, all of it is used."""

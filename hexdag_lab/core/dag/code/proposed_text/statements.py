@@ -14,8 +14,8 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from functools import lru_cache
 from typing import NamedTuple
 
-from ..source.pieces import identity_of
-from ..syntax import (
+from hexdag_lab.core.dag.code.source.pieces import identity_of
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     ImportStatement,
     assigned,

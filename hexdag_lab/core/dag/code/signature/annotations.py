@@ -25,7 +25,7 @@ from numbers import Number
 from typing import Annotated, Any, Literal, NewType, TypeVar, Union, get_args, get_origin, is_typeddict
 from weakref import WeakKeyDictionary
 
-from ..references import annotations_of, cells_of
+from hexdag_lab.core.dag.code.references import annotations_of, cells_of
 
 MAX_DEPTH = 20  #: levels of an annotation that are compared
 UNKNOWN = Any  #: stands for a missing annotation

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....base.errors import SchemaError, UnboundParameter
-from ..identity.function_code import Code, code_of
+from hexdag_lab.core.base.errors import SchemaError, UnboundParameter
+from hexdag_lab.core.dag.code.identity.function_code import Code, code_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,8 +16,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....base.errors import SchemaError
-from ..identity.function_code import class_digest
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.dag.code.identity.function_code import class_digest
+
 from .annotations import clash, shown
 
 

@@ -15,13 +15,13 @@ from enum import Enum, Flag
 from types import MemberDescriptorType
 from typing import Any
 
-from ....base.canon import SCALAR_BASES, not_plain, plain
-from ....base.encoding import composed
-from ....base.errors import SchemaError
-from ....base.field_types import DirectedNumber
-from ....base.frozen import FrozenDict
-from ....base.typed import OBJECT, Typed, kind_of
-from ..identity.function_code import class_digest
+from hexdag_lab.core.base.canon import SCALAR_BASES, not_plain, plain
+from hexdag_lab.core.base.encoding import composed
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.typed import OBJECT, Typed, kind_of
+from hexdag_lab.core.dag.code.identity.function_code import class_digest
 
 ClassOf = Callable[[Typed], Any]
 """The class of an object, or None if it is not known."""

@@ -21,27 +21,36 @@ from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ....base.safe_text import python_lines
-from ....base.secrets import HIDDEN, MIN_KNOWN_LENGTH
-from ....base.typed import Typed
-from ...node import NodeSpec, live_parts
-from ..identity.assigned_globals import assigned_globals
-from ..identity.clients.finding import recipe_of
-from ..identity.clients.recipe import ClientRecipe
-from ..identity.content_digest import scope_of
-from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
-from ..identity.full_digest import IMPORT, FullDigest, is_notebook_open
-from ..identity.imported_modules import ImportWalk, Module
-from ..identity.reached_names import as_written
-from ..identity.reading import Reading, has_more_items, is_plain
-from ..identity.secret_globals import SecretGlobals
-from ..lookups import Lookups, lookups_in
-from ..own_code import is_own, package_of
-from ..packages import file_of
-from ..references import module_of, plain_function
-from ..secrets import is_secret, masked, masked_code
-from ..signature.params import objects_in
-from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, parsed, tree_bytes
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH
+from hexdag_lab.core.base.typed import Typed
+from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
+from hexdag_lab.core.dag.code.identity.clients.finding import recipe_of
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.content_digest import scope_of
+from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource, class_in, function_in, source_of
+from hexdag_lab.core.dag.code.identity.full_digest import IMPORT, FullDigest, is_notebook_open
+from hexdag_lab.core.dag.code.identity.imported_modules import ImportWalk, Module
+from hexdag_lab.core.dag.code.identity.reached_names import as_written
+from hexdag_lab.core.dag.code.identity.reading import Reading, has_more_items, is_plain
+from hexdag_lab.core.dag.code.identity.secret_globals import SecretGlobals
+from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
+from hexdag_lab.core.dag.code.own_code import is_own, package_of
+from hexdag_lab.core.dag.code.packages import file_of
+from hexdag_lab.core.dag.code.references import module_of, plain_function
+from hexdag_lab.core.dag.code.secrets import is_secret, masked, masked_code
+from hexdag_lab.core.dag.code.signature.params import objects_in
+from hexdag_lab.core.dag.code.syntax import (
+    Function,
+    first_line,
+    is_node,
+    lines_of_node_decorators,
+    name_nodes,
+    parsed,
+    tree_bytes,
+)
+from hexdag_lab.core.dag.node import NodeSpec, live_parts
+
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
 from .literals import Literals, described
 from .stored_texts import stored_source

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ..syntax import Function, body_of, name_nodes, with_replaced, written_defaults
+from hexdag_lab.core.dag.code.syntax import Function, body_of, name_nodes, with_replaced, written_defaults
 
 
 def literal_defaults(function: Function) -> dict[str, ast.expr]:

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
-from ...structure.levels import post_order
+from hexdag_lab.core.dag.structure.levels import post_order
 
 DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown", "withheld"]
 GlobalName = tuple[str, str]

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum
 from itertools import groupby, pairwise
 
-from ..own_code import package_of
-from ..syntax import Function, ImportStatement, lines_of, parsed
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.syntax import Function, ImportStatement, lines_of, parsed
 
 WIDTH = 88  #: a longer import gets a line for each name, which isort accepts at any line length
 

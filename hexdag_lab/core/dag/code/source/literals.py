@@ -17,12 +17,12 @@ from enum import Enum, Flag
 from math import isfinite, prod
 from typing import Any, NamedTuple
 
-from ....base.field_types import DirectedNumber
-from ....base.frozen import FrozenDict
-from ....base.typed import OBJECT, Typed, kind_of
-from ...formats.spec_data import PLAIN_FIELDS
-from ...node import CALLBACKS, DEFAULTS, MODELS, NodeSpec
-from ...wiring import Wire
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.base.typed import OBJECT, Typed, kind_of
+from hexdag_lab.core.dag.formats.spec_data import PLAIN_FIELDS
+from hexdag_lab.core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec
+from hexdag_lab.core.dag.wiring import Wire
 
 _PLAIN_OPTIONS = tuple(name for name in (*PLAIN_FIELDS, "requires", "cost") if name != "blob")
 

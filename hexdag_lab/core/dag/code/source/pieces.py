@@ -19,11 +19,9 @@ from copy import copy
 from functools import lru_cache, partial
 from typing import Any, Literal, NamedTuple
 
-from ....base.errors import DagError
-from ...node import NodeSpec
-from ...structure.levels import reached
-from ..own_code import package_of
-from ..syntax import (
+from hexdag_lab.core.base.errors import DagError
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     ImportStatement,
     assigned,
@@ -38,6 +36,9 @@ from ..syntax import (
     single_imports,
     tree_bytes,
 )
+from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.dag.structure.levels import reached
+
 from .capture import MODEL_CLIENT, source_of_node
 from .defaults import defaults_of, is_literal, with_defaults
 from .definitions import Definition, GlobalName, NodeSource

@@ -13,8 +13,14 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from types import CodeType, FunctionType
 
-from ..identity.definition_source import DefinitionSource, class_in, functions_named_like, shape_of
-from ..references import codes_in
+from hexdag_lab.core.dag.code.identity.definition_source import (
+    DefinitionSource,
+    class_in,
+    functions_named_like,
+    shape_of,
+)
+from hexdag_lab.core.dag.code.references import codes_in
+
 from .definitions import Definition
 
 

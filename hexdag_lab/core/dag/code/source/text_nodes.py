@@ -12,9 +12,10 @@ from difflib import unified_diff
 from hashlib import sha256
 from typing import Any
 
-from ....base.safe_text import python_lines
-from ...node import REPLACED, SOURCE, TEXT_MODULE, TEXT_PARAMS, NodeSpec
-from ..syntax import Function, body_of, lines_of, lines_of_node_decorators
+from hexdag_lab.core.base.safe_text import python_lines
+from hexdag_lab.core.dag.code.syntax import Function, body_of, lines_of, lines_of_node_decorators
+from hexdag_lab.core.dag.node import REPLACED, SOURCE, TEXT_MODULE, TEXT_PARAMS, NodeSpec
+
 from .definitions import Definition, NodeSource
 
 

@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from ...syntax import body_of
+from hexdag_lab.core.dag.code.syntax import body_of
 
 _WRAPPING_MAGICS = ("capture", "node", "prun", "time")  #: those that run their cell once, as Python
 _RUN_MAGIC = re.compile(r"^get_ipython\(\)\.run_line_magic\('run', (.*)\)$", re.MULTILINE)

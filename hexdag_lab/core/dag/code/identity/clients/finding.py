@@ -10,9 +10,10 @@ from types import MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...own_code import is_library_file, is_own
-from ...syntax import ImportStatement, attribute_chain
-from ..reading import Reading
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.own_code import is_library_file, is_own
+from hexdag_lab.core.dag.code.syntax import ImportStatement, attribute_chain
+
 from .embeddings import recipe_from_fields
 from .history import StatementHistory
 from .libraries import (

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from typing import Any
 
-from .....base.thread_frames import innermost_frames, stack_from
-from ...slicing import bound_by, read_by
-from ...syntax import (
+from hexdag_lab.core.base.thread_frames import innermost_frames, stack_from
+from hexdag_lab.core.dag.code.slicing import bound_by, read_by
+from hexdag_lab.core.dag.code.syntax import (
     Function,
     ImportStatement,
     body_of,
@@ -27,6 +27,7 @@ from ...syntax import (
     run_at_once,
     single_imports,
 )
+
 from .cells import past_cells, python_in_magic
 
 #: Methods that configure their object. Any other is taken to use it, as `invoke` and `create` do.

@@ -11,9 +11,9 @@ from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any
 from weakref import WeakSet
 
-from ...own_code import THIS, is_own, package_of
-from ..live_objects import is_live
-from ..reading import Reading, is_plain
+from hexdag_lab.core.dag.code.identity.live_objects import is_live
+from hexdag_lab.core.dag.code.identity.reading import Reading, is_plain
+from hexdag_lab.core.dag.code.own_code import THIS, is_own, package_of
 
 _PACKAGE = re.compile(
     r"openai|anthropic|agents|cohere|dspy|groq|httpx2?|instructor|litellm|mistralai|ollama|together"

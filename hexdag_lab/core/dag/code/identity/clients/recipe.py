@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from .....base.canon import canonical
-from ...syntax import Function, parsed, tree_bytes
+from hexdag_lab.core.base.canon import canonical
+from hexdag_lab.core.dag.code.syntax import Function, parsed, tree_bytes
 
 #: The keywords whose values are keys. Digests leave those out, so this must not change.
 _KEY = re.compile(r"(\w+_)?(api_key|(access|ad|auth|bearer)_token)")

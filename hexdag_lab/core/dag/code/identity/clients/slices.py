@@ -14,10 +14,19 @@ from collections.abc import Collection, Iterator
 from types import FunctionType, ModuleType
 from typing import Any, is_typeddict
 
-from ...own_code import THIS, package_of
-from ...references import is_own_code, module_of, plain_function
-from ...syntax import Function, ImportStatement, attribute_chain, name_nodes, parsed, root_of, run_at_once
-from ..definition_source import source_of
+from hexdag_lab.core.dag.code.identity.definition_source import source_of
+from hexdag_lab.core.dag.code.own_code import THIS, package_of
+from hexdag_lab.core.dag.code.references import is_own_code, module_of, plain_function
+from hexdag_lab.core.dag.code.syntax import (
+    Function,
+    ImportStatement,
+    attribute_chain,
+    name_nodes,
+    parsed,
+    root_of,
+    run_at_once,
+)
+
 from .history import PastStatement, StatementHistory, calls_in, changes_in
 from .libraries import held_by, is_memory, is_of_framework, keeps_conversation, library_of, memories_in
 from .recipe import ClientRecipe, NotRebuildable, Variable

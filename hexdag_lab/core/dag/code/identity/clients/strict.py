@@ -7,9 +7,10 @@ import re
 from types import FunctionType, ModuleType
 from typing import Any
 
-from ...references import is_own_code
-from ...syntax import Function, attribute_chain, root_of, run_at_once
-from ..definition_source import source_of
+from hexdag_lab.core.dag.code.identity.definition_source import source_of
+from hexdag_lab.core.dag.code.references import is_own_code
+from hexdag_lab.core.dag.code.syntax import Function, attribute_chain, root_of, run_at_once
+
 from .history import PastStatement, calls_in, changes_in
 from .recipe import NotRebuildable
 from .unpicklable import is_instance

@@ -11,10 +11,11 @@ from itertools import islice
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
-from ...own_code import package_of
-from ...references import cells_of, plain_function
-from ..live_objects import is_live
-from ..reading import Reading
+from hexdag_lab.core.dag.code.identity.live_objects import is_live
+from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.core.dag.code.references import cells_of, plain_function
+
 from .libraries import CODE, MAX_PARTS, VIEWS, has_base, is_compiled_graph
 
 SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes})
