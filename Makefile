@@ -92,8 +92,8 @@ deep-examples: node-modules
 deep-slow: node-modules
 	@sh .ci/packages
 	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
-		tests/conformance tests/runtime tests/lab tests/file_changes tests/plain_files \
-		tests/browser tests/cli tests/demo tests/feature_finder tests/tuner $$(printf -- '--ignore=%s ' $(DEEP_FILES))
+		tests/conformance tests/runtime tests/lab tests/judge/file_changes tests/judge/plain_files \
+		tests/browser tests/cli tests/demo tests/judge/feature_finder tests/judge/tuner $$(printf -- '--ignore=%s ' $(DEEP_FILES))
 
 deep-pythons: install
 	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
@@ -108,8 +108,8 @@ deep-newest: node-modules
 
 test-training: install ## torch, Keras, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
-	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py \
-		tests/plain_files/test_warm_parent.py tests/plain_files/test_networks.py
+	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/judge/plain_files/test_copy_kinds.py \
+		tests/judge/plain_files/test_warm_parent.py tests/judge/plain_files/test_networks.py
 
 test-model-clients: install ## the newest releases of the libraries that call models, against a local server
 	@sh .ci/model-clients

@@ -16,9 +16,6 @@ if TYPE_CHECKING:
     from .agents import Agent, HumanAgent
     from .agents.model_config import Endpoint
     from .agents.python_source import python_source
-    from .built_in_agents.feature_finder.agent import FeatureFinder
-    from .built_in_agents.prompt_writer.agent import PromptWriter
-    from .built_in_agents.tuner.agent import Tuner
     from .command_agents.agent import CommandAgent
     from .core.base.errors import (
         AlreadyDecided,
@@ -66,16 +63,19 @@ if TYPE_CHECKING:
     from .core.votes.policies.people import HumanApproval, OwnerDecides, Owners, Veto
     from .core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
     from .core.votes.policy import Deadline, Policy
+    from .judge.built_in_agents.feature_finder.agent import FeatureFinder
+    from .judge.built_in_agents.prompt_writer.agent import PromptWriter
+    from .judge.built_in_agents.tuner.agent import Tuner
+    from .judge.plain_files.check import check
+    from .judge.plain_files.history import history
+    from .judge.plain_files.improve import improve
+    from .judge.plain_files.reporting.report import Report
     from .lab import Experiment, Lab, ProposalHandle, Queue, Run, SharedDraft, Study
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
     from .llm import LLMAgent
-    from .plain_files.check import check
-    from .plain_files.history import history
-    from .plain_files.improve import improve
-    from .plain_files.reporting.report import Report
     from .runtime.agents.webhook import Webhook
+    from .scores.score import Score, score
     from .worker import Note, Rejected, RunContext, context, question, tool
-    from .worker.scores.score import Score, score
 
 __version__ = "0.8.0"
 
@@ -204,16 +204,16 @@ _NAMES = {
     ".core.evidence.evidence": "Evidence",
     ".core.evidence.finding": "Finding",
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
-    ".plain_files.check": "check",
-    ".plain_files.history": "history",
-    ".plain_files.improve": "improve",
-    ".plain_files.reporting.report": "Report",
+    ".judge.plain_files.check": "check",
+    ".judge.plain_files.history": "history",
+    ".judge.plain_files.improve": "improve",
+    ".judge.plain_files.reporting.report": "Report",
     ".runtime.agents.webhook": "Webhook",
-    ".built_in_agents.feature_finder.agent": "FeatureFinder",
-    ".built_in_agents.prompt_writer.agent": "PromptWriter",
-    ".built_in_agents.tuner.agent": "Tuner",
+    ".judge.built_in_agents.feature_finder.agent": "FeatureFinder",
+    ".judge.built_in_agents.prompt_writer.agent": "PromptWriter",
+    ".judge.built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note Rejected RunContext context question tool",
-    ".worker.scores.score": "Score score",
+    ".scores.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 
@@ -240,13 +240,13 @@ import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.moved_modules", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.own_agents", __name__).register(
-    lambda: import_module(".built_in_agents.listing", __name__).BUILT_IN_AGENTS
+    lambda: import_module(".judge.built_in_agents.listing", __name__).BUILT_IN_AGENTS
 )
 import_module(".core.base.file_hook", __name__).register(
-    lambda: import_module(".file_changes.support", __name__).SUPPORT
+    lambda: import_module(".judge.file_changes.support", __name__).SUPPORT
 )
 import_module(".core.base.typed", __name__).find_kinds_with(
-    lambda what: import_module(".standard_types", __name__).kind_of(what)
+    lambda what: import_module(".support.standard_types", __name__).kind_of(what)
 )
 
 

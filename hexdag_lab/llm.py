@@ -19,6 +19,8 @@ from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_args, get_type_hints
 
+from hexdag_lab.serialization.preview import Preview, parts_of
+
 from .agent_tools.case_text import bad_cases_text, prompts_text, tested_text
 from .agent_tools.model_experimenter import Experiments
 from .agent_tools.outcome import thread_text
@@ -86,7 +88,6 @@ from .runtime.publish.call_context import conversation_before, why_call_is_priva
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
 from .worker.reporter.agent_link import AgentLink
-from .worker.results.preview import Preview, parts_of
 from .worker.surroundings.notices import warn_user
 
 _log = logging.getLogger(__name__)

@@ -19,7 +19,7 @@ import pytest
 from flit_core import buildapi
 
 from tests.depth import deep, either
-from tests.plain_files.samples import notebook_text
+from tests.judge.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process
 ROOT = Path(__file__).parents[1]

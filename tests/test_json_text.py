@@ -2,7 +2,7 @@
 
 import pytest
 
-from hexdag_lab import json_text
+from hexdag_lab.support import json_text
 
 VALUES = [
     "null",

@@ -25,9 +25,9 @@ from hexdag_lab.core.runs.items import NO_ITEMS
 from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.lab import Run
 from hexdag_lab.runtime.publish.run_view import Read, RunView
-from hexdag_lab.worker.metrics import VALUE
-from hexdag_lab.worker.results.masks import environment_secrets
-from hexdag_lab.worker.results.preview import TEXT, Preview, parts_of, preview_of
+from hexdag_lab.scores.metrics import VALUE
+from hexdag_lab.serialization.masks import environment_secrets
+from hexdag_lab.serialization.preview import TEXT, Preview, parts_of, preview_of
 
 from .fixes import FIXES
 

@@ -14,8 +14,8 @@ from hexdag_lab.core.base.wording import and_more
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.lab import Run
+from hexdag_lab.serialization.preview import Preview, parts_of
 from hexdag_lab.worker.failures import shortened
-from hexdag_lab.worker.results.preview import Preview, parts_of
 
 from .assistant_view import AssistantView
 from .source_text import function_text

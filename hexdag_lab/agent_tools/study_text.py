@@ -34,8 +34,8 @@ from hexdag_lab.lab.study.changes import withheld_in
 from hexdag_lab.lab.study.experiment import Experiment
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.artifacts.shipping import Shipping
+from hexdag_lab.serialization.preview import Preview, parts_of
 from hexdag_lab.worker.failures import last_own_line, shortened
-from hexdag_lab.worker.results.preview import Preview, parts_of
 
 from .assistant_view import pictures_in
 from .file_text import file_errors, file_findings, file_inputs, file_rules

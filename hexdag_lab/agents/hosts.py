@@ -19,10 +19,10 @@ from typing import Any, Literal, NamedTuple
 
 import psutil
 
-from hexdag_lab import json_text
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import masked_foreign_settings
 from hexdag_lab.core.base.urls import without_password
+from hexdag_lab.support import json_text
 
 from .skill import SkillEdit, skill_edit
 

@@ -16,7 +16,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
-from hexdag_lab.text_files import read_text
+from hexdag_lab.support.text_files import read_text
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
 REVISION = "a revision is asked for"  #: stands for the event in the question that follows a request for changes

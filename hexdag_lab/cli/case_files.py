@@ -21,7 +21,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.limits import MOST_FILE, check_file
-from hexdag_lab.worker.cases.keys import keyed_cases
+from hexdag_lab.serialization.case_keys import keyed_cases
 
 DELIMITERS = ",;\t|"
 MAX_TITLE_ROWS = 20  #: above the header

@@ -13,16 +13,16 @@ from functools import partial
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.urls import without_password
 from hexdag_lab.core.evidence.finding import Finding
-from hexdag_lab.file_changes.histories import store_of_history
+from hexdag_lab.judge.file_changes.histories import store_of_history
+from hexdag_lab.judge.plain_files.check import CheckOptions, CheckScreen, check_request
+from hexdag_lab.judge.plain_files.reporting.first_answer import FirstAnswer
+from hexdag_lab.judge.plain_files.reporting.report import Report
+from hexdag_lab.judge.plain_files.reporting.report_text import refusal_in_markdown
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.source.request import with_options
+from hexdag_lab.judge.plain_files.study.options import check_cost
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from hexdag_lab.plain_files.check import CheckOptions, CheckScreen, check_request
-from hexdag_lab.plain_files.reporting.first_answer import FirstAnswer
-from hexdag_lab.plain_files.reporting.report import Report
-from hexdag_lab.plain_files.reporting.report_text import refusal_in_markdown
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.source.request import with_options
-from hexdag_lab.plain_files.study.options import check_cost
 from hexdag_lab.views.model.report_cell import changes_of
 from hexdag_lab.views.render.terminal_report import ReportCommands, first_answer_rows, print_changed_rows, print_report
 

@@ -6,11 +6,11 @@ import warnings
 from pathlib import Path
 
 from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.judge.plain_files.check import CheckOptions, CheckScreen, check_request
+from hexdag_lab.judge.plain_files.reporting.report import Report
+from hexdag_lab.judge.plain_files.source.reading import file_request
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.run import run_holding
-from hexdag_lab.plain_files.check import CheckOptions, CheckScreen, check_request
-from hexdag_lab.plain_files.reporting.report import Report
-from hexdag_lab.plain_files.source.reading import file_request
 from hexdag_lab.views.render.terminal import print_diff, say, study_lines
 from hexdag_lab.views.render.terminal_report import ReportCommands, print_report
 

@@ -13,8 +13,8 @@ from hexdag_lab.agents import Agent
 from hexdag_lab.agents.model_config import Endpoint
 from hexdag_lab.demo.chat import ANSWER_SECONDS
 from hexdag_lab.demo.project import ORIGINAL, new_notebook, write_notebook
-from hexdag_lab.file_changes.histories import open_history
-from hexdag_lab.file_changes.history.text import history_lines
+from hexdag_lab.judge.file_changes.histories import open_history
+from hexdag_lab.judge.file_changes.history.text import history_lines
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.views.render.terminal import say

@@ -11,17 +11,17 @@ from typing import Self
 from rich.text import Text
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.built_in_agents.listing import default_agents
 from hexdag_lab.core.evidence.text import score_line, validation_line, verdict_line
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.demo.reviewers import POLICY, reviewers
+from hexdag_lab.judge.built_in_agents.listing import default_agents
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.study.driver import Driver, DriverScreen
+from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.lab import Lab, ProposalHandle, Run, Study
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.study.driver import Driver, DriverScreen
-from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.views.model.shown_diff import review
 from hexdag_lab.views.model.wording import clean
 from hexdag_lab.views.render.terminal import VERDICT_STYLES, print_diff, say

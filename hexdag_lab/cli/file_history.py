@@ -14,10 +14,10 @@ from typing import Any
 from hexdag_lab.core.base.safe_text import safe_line, visible
 from hexdag_lab.core.base.urls import without_password
 from hexdag_lab.core.evidence.digits import rounded_as_printed
-from hexdag_lab.file_changes.history.history import FileHistory
-from hexdag_lab.file_changes.history.text import PLOT_HEIGHT, answer_lines, history_lines
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.text import PLOT_HEIGHT, answer_lines, history_lines
+from hexdag_lab.judge.plain_files.history import history_of
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from hexdag_lab.plain_files.history import history_of
 
 from .parser import must_exist
 

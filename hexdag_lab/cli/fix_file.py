@@ -15,10 +15,10 @@ from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.regions import changed_regions, files_of
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.judge.plain_files.reporting.report import Report
 from hexdag_lab.lab import ProposalHandle
 from hexdag_lab.lab.lab import DEFAULT_STORE, lab_of
 from hexdag_lab.lab.run import run_holding
-from hexdag_lab.plain_files.reporting.report import Report
 from hexdag_lab.views.render import terminal
 
 from .parser import screen

@@ -15,6 +15,6 @@ def give_head_start(command_line: Sequence[str]) -> None:
     is_command = Path(program).name in _PROGRAMS and ("check" in arguments or "improve" in arguments)
     names_file = any(argument.endswith((".py", ".ipynb")) for argument in arguments)
     if sys.platform == "linux" and is_command and names_file:
-        from hexdag_lab.plain_files.running.confinement.warm_parent import warm_parent
+        from hexdag_lab.judge.plain_files.running.confinement.warm_parent import warm_parent
 
         warm_parent()

@@ -31,20 +31,20 @@ from hexdag_lab.core.studies.file_plan import SHORT_SEARCH, FilePlan
 from hexdag_lab.core.studies.plan_text import finding_rows, format_rows
 from hexdag_lab.core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.file_changes.histories import history_in_store, store_of_history
+from hexdag_lab.judge.file_changes.histories import history_in_store, store_of_history
+from hexdag_lab.judge.plain_files.judging.first_stage import CheckedFile
+from hexdag_lab.judge.plain_files.reporting.report import Report
+from hexdag_lab.judge.plain_files.reporting.study_report import check_before_study
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.source.request import FileRequest, with_options
+from hexdag_lab.judge.plain_files.study.cluster import describe_cluster
+from hexdag_lab.judge.plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
+from hexdag_lab.judge.plain_files.study.earlier_studies import continuing, outdated_by
+from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.lab import Lab, ProposalHandle, Study
 from hexdag_lab.lab.connection.blob_users import sqlite_path
 from hexdag_lab.lab.lab import DEFAULT_STORE
 from hexdag_lab.lab.study.built_in import BuiltInExperiments
-from hexdag_lab.plain_files.judging.first_stage import CheckedFile
-from hexdag_lab.plain_files.reporting.report import Report
-from hexdag_lab.plain_files.reporting.study_report import check_before_study
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.source.request import FileRequest, with_options
-from hexdag_lab.plain_files.study.cluster import describe_cluster
-from hexdag_lab.plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
-from hexdag_lab.plain_files.study.earlier_studies import continuing, outdated_by
-from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.runtime.pools.local.head_start import expecting_lab
 from hexdag_lab.views.model.changed_rows import add_row_texts
 from hexdag_lab.views.model.without_gain import without_gain
@@ -63,7 +63,7 @@ from .smaller import ask_about_columns, ask_about_parts, other_answers
 from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 
 Data = dict[str, Any]
-WORKER_MODULES = ("hexdag_lab.plain_files.study.graph", "sklearn.metrics")  #: that each worker of a study needs
+WORKER_MODULES = ("hexdag_lab.judge.plain_files.study.graph", "sklearn.metrics")  #: that each worker of a study needs
 MORE_EXPERIMENTS = 20  #: that come with more time
 NO_BETTER_MODEL = "No experiment beat your model clearly. Search longer with --seconds, or add an agent with --with."
 NO_BETTER_PROMPT = "No experiment beat your prompt. An agent with a stronger model may; add one with --with."

@@ -11,10 +11,10 @@ from pathlib import Path
 
 from hexdag_lab.agents import Agent
 from hexdag_lab.agents.model_config import Endpoint, NoAnswer
-from hexdag_lab.built_in_agents.listing import built_in_agent, built_in_names
 from hexdag_lab.command_agents.agent import CommandAgent
 from hexdag_lab.command_agents.programs import PROGRAMS
 from hexdag_lab.core.studies.reviewers import RULES
+from hexdag_lab.judge.built_in_agents.listing import built_in_agent, built_in_names
 
 REVIEW_GOAL = "a better score on new data, by code that is simple and has no leak"
 _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")

@@ -179,7 +179,7 @@ def watched(store: str) -> Lab:
 
 def describe_other_labs(store: str) -> str:
     """Return where the labs near the working directory are, and how to use one; "" if there is none."""
-    from hexdag_lab.file_changes.histories import folders_with_other_labs  # most commands need no history
+    from hexdag_lab.judge.file_changes.histories import folders_with_other_labs  # most commands need no history
 
     folders = [safe_line(folder) for folder in folders_with_other_labs(store)]
     if not folders:

@@ -8,7 +8,7 @@ from importlib.resources import files
 from hexdag_lab.agents.model_config import Endpoint
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import node
-from hexdag_lab.worker.scores.score import score
+from hexdag_lab.scores.score import score
 
 from .chat import ask
 

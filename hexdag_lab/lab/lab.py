@@ -57,7 +57,7 @@ from hexdag_lab.runtime.process_ids import check_system
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.stores import checked_store
 from hexdag_lab.runtime.stream_encoding import tolerate_any_text
-from hexdag_lab.worker.cases.keys import keyed_cases
+from hexdag_lab.serialization.case_keys import keyed_cases
 
 from . import runs
 from .agent_bench import bench_of

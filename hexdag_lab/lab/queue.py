@@ -28,7 +28,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.ratings import Rating
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.runtime.publish.cases import CaseList
-from hexdag_lab.worker.cases.keys import key_fields, keyed_cases
+from hexdag_lab.serialization.case_keys import key_fields, keyed_cases
 
 from .kernel import in_cell
 from .lazy_results import LazyResults

@@ -82,9 +82,9 @@ from hexdag_lab.runtime.publish.results_shown import (
 from hexdag_lab.runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 from hexdag_lab.runtime.publish.tracing import TracedSpans
+from hexdag_lab.serialization.item_source import each_of
+from hexdag_lab.serialization.preview import Preview
 from hexdag_lab.worker.calls import as_model
-from hexdag_lab.worker.maps.source import each_of
-from hexdag_lab.worker.results.preview import Preview
 from hexdag_lab.worker.source import SourceText
 
 from . import runs

@@ -20,7 +20,7 @@ from hexdag_lab.runtime.publish.conversations.rewinds import rewound_in
 from hexdag_lab.runtime.publish.run_view import RunView, preview
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 from hexdag_lab.runtime.publish.trial_reader import TrialReader
-from hexdag_lab.worker.results.preview import Preview
+from hexdag_lab.serialization.preview import Preview
 
 from .connection.connection import Connection
 from .tracebacks import caused_by

@@ -18,8 +18,9 @@ from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.publish.run_view import RunView, step_reader
 from hexdag_lab.runtime.publish.step_list import RecordedStep
-from hexdag_lab.worker.maps.outcomes import MAX_TEXT, key_text
-from hexdag_lab.worker.results.value_text import value_text
+from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.serialization.value_text import value_text
+from hexdag_lab.worker.maps.outcomes import MAX_TEXT
 
 AS_RECORDED: Any = ...  #: the default of `result=`, since None is a result
 

@@ -24,9 +24,9 @@ from hexdag_lab.core.runs.result_metrics import VALUE, journaled_direction, jour
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.publish.run_view import RunView, preview_in
-from hexdag_lab.worker.scores.measure import LONGEST_WHY, numbers_of
-from hexdag_lab.worker.scores.paired import PairedMeasure, measure_pair
-from hexdag_lab.worker.scores.score import Score
+from hexdag_lab.scores.measure import LONGEST_WHY, numbers_of
+from hexdag_lab.scores.paired import PairedMeasure, measure_pair
+from hexdag_lab.scores.score import Score
 
 from .connection.connection import Connection
 from .results import LAZY, read_result

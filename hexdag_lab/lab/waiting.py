@@ -34,7 +34,7 @@ from hexdag_lab.core.votes.policy import Verdict
 from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.thread import result
-from hexdag_lab.worker.results.preview import awaited_for
+from hexdag_lab.serialization.preview import awaited_for
 
 from .kernel import deaf_in_cells, in_main_thread
 

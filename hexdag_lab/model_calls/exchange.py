@@ -14,7 +14,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
-from hexdag_lab.step_tickets import Decision
+from hexdag_lab.support.step_tickets import Decision
 
 from .failures import BUSY
 from .pacing.pacer import PaceableTicket, PacedCall

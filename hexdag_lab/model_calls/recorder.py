@@ -13,7 +13,7 @@ from types import ModuleType
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 from weakref import WeakKeyDictionary
 
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
 
 from .event_stream import EVENT_STREAM, frames_of, is_stored_form
 from .request import ModelRequest

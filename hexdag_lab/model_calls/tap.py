@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
 
 from .recorder import follow_threads
 from .stacks import STACKS

@@ -18,8 +18,8 @@ from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.interpreter_settings import YOUNG as YOUNG
-from hexdag_lab.interpreter_settings import Borrowed, garbage
+from hexdag_lab.support.interpreter_settings import YOUNG as YOUNG
+from hexdag_lab.support.interpreter_settings import Borrowed, garbage
 
 T = TypeVar("T")
 

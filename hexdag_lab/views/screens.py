@@ -12,7 +12,9 @@ from typing import Any
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.screens import Screen
 from hexdag_lab.core.dag.cells import CELLS, has_regions
-from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.plain_files.cell_search import Search
+from hexdag_lab.judge.plain_files.reporting.report import Report
 from hexdag_lab.lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from hexdag_lab.lab.inbox import InboxList
 from hexdag_lab.lab.kernel import in_kernel
@@ -21,8 +23,6 @@ from hexdag_lab.lab.notebook.live_graph import LiveGraph
 from hexdag_lab.lab.queues.cell import CellsBehind
 from hexdag_lab.lab.run import export_code, run_holding, run_of_trial
 from hexdag_lab.lab.trial import TrialHandle
-from hexdag_lab.plain_files.cell_search import Search
-from hexdag_lab.plain_files.reporting.report import Report
 from hexdag_lab.runtime.publish.call_list import CallList
 from hexdag_lab.runtime.publish.results_shown import Comparison
 

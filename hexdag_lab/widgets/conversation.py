@@ -9,12 +9,12 @@ import param
 
 from hexdag_lab.agents import Agent
 from hexdag_lab.lab import Run
+from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.session.proposal_card import ConversationPart
 from hexdag_lab.views.session.updates import Bench
 from hexdag_lab.views.session.user_session import UserSession
 from hexdag_lab.views.session.workbench import SendToPage
-from hexdag_lab.worker.maps.outcomes import key_text
 
 from .base import RunComponent
 from .deciding import WidgetVoter

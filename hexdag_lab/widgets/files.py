@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from hexdag_lab.agents import Agent
-from hexdag_lab.file_changes.histories import history_lab, open_history
-from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.histories import history_lab, open_history
+from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.lab import Lab
 from hexdag_lab.views.component import Component
 from hexdag_lab.views.session.file_history import CellWavesPart, HistoryPart

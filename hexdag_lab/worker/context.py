@@ -34,9 +34,9 @@ from hexdag_lab.core.runs.question import Ask, Question, find_repeated
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.pickling.ship import pack
+from hexdag_lab.scores.metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 
 from .failures import MAX_MESSAGE
-from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
 from .reporter.attempt_calls import CallScope

@@ -24,6 +24,11 @@ from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.pickling.pickler import Classes, made_of
 from hexdag_lab.pickling.ship import Loaded, load, parameters_of, traits_of
+from hexdag_lab.scores.metrics import Metrics
+from hexdag_lab.serialization import stored, values
+from hexdag_lab.serialization.case_offers import polled_cases
+from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.original import Handle, Original
 
 from .agent_node import Given
 from .calls import (
@@ -36,18 +41,15 @@ from .calls import (
     validated_output,
     with_positional,
 )
-from .cases.offers import polled_cases
 from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend
 from .failures import ExplainedFailure, failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
-from .maps.identity import ContentIds
 from .maps.outcomes import ItemOutcome
 from .maps.own_agents import with_own_agents
 from .maps.plan import has_plan
 from .maps.shard import ShardAttempt
-from .metrics import Metrics
 from .node_calls import calls_of, recording_loading, recording_steps
 from .process.awaiting import Awaiting
 from .process.import_clock import ImportClock, clock
@@ -56,8 +58,6 @@ from .process.slots import SlotClaim, function_of
 from .process.stdout_capture import Output, printing
 from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
-from .results import stored, values
-from .results.original import Handle, Original
 from .safepoint import Displaced, SafePoints, driven
 from .services import Services as Services
 from .showing import SMALL_PREVIEW, Showing

@@ -27,9 +27,9 @@ from hexdag_lab.core.dag.code.secrets import masked, masked_code
 from hexdag_lab.core.dag.options import name_of_error
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.serialization.preview import is_plain
 
 from .error_secrets import secrets_near
-from .results.preview import is_plain
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
 MAX_DETAILS, MAX_DETAIL = 20, 2000  #: notes or attributes that are kept of an error, and characters of each
@@ -260,5 +260,7 @@ def _ours(filename: str) -> bool:
 
 
 _PACKAGE = Path(__file__).parents[1]
-_HERE = tuple(f"{_PACKAGE / part}{os.sep}" for part in ("worker", "core", "plain_files"))
+_HERE = tuple(
+    f"{_PACKAGE / part}{os.sep}" for part in ("worker", "scores", "serialization", "core", "judge/plain_files")
+)
 _ASYNCIO = ("asyncio/runners.py", "asyncio/base_events.py")

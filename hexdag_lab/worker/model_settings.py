@@ -19,9 +19,9 @@ import cloudpickle
 
 from hexdag_lab.core.base.secrets import MIN_KNOWN_LENGTH, secrets_among
 from hexdag_lab.core.runs.surroundings import NOT_COPIED
-from hexdag_lab.import_hooks import on_import
 from hexdag_lab.pickling.loop_connections import separate_by_loop
 from hexdag_lab.pickling.settings.values import attributes_of, secrets_in
+from hexdag_lab.support.import_hooks import on_import
 
 #: The settings that cannot hold a key, so that code in a sandbox may have them.
 SWITCHES = ("set_default_openai_api", "set_tracing_disabled", "set_trace_processors", "drop_params", "modify_params")

@@ -10,14 +10,14 @@ from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.model_calls.recorder import Recorder
+from hexdag_lab.serialization.original import Handle, Original, original
+from hexdag_lab.worker.results.recent import Recent
 
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
 from .process.withdrawal import Withdrawal
 from .reporter.attempt_calls import LabLink
-from .results.original import Handle, Original, original
-from .results.recent import Recent
 from .safepoint import Answers
 
 

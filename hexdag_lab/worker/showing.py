@@ -19,16 +19,17 @@ from typing import Any, Literal
 from hexdag_lab.core.machine.messages import PreviewMade
 from hexdag_lab.core.runs.result_metrics import directions_of, numbers_by_name
 from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.scores.metrics import Metrics, numbers_to_json
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.original import Handle, Original
+from hexdag_lab.serialization.preview import NONE, Preview, is_plain, placeholder, preview_by
+from hexdag_lab.support.open_figures import pyplot_state
+from hexdag_lab.support.stopped import Stopped
 
 from .cell.capture import Cell, Keep, NoCell
 from .context import Say
-from .metrics import Metrics, numbers_to_json
-from .process.open_figures import pyplot_state
 from .process.stacks import starved
-from .process.timeout import RunningCall, Stopped
-from .results import values
-from .results.original import Handle, Original
-from .results.preview import NONE, Preview, is_plain, placeholder, preview_by
+from .process.timeout import RunningCall
 
 BUDGET = 0.5  #: seconds that a result waits for its preview
 LIMIT, LIMIT_AT_CELL = 3.0, 8.0  #: seconds until a preview is cut off; at a cell, together with the result's display

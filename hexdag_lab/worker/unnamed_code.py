@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary
 
 import cloudpickle
 
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
 
 _functions: WeakValueDictionary[int, FunctionType] = WeakValueDictionary()  # of nodes, by their ids
 

@@ -17,7 +17,7 @@ from hexdag_lab.agent_tools.node_text import NodePart
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.lab.agents.invitation import Guest
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.results.preview import Preview
+from hexdag_lab.serialization.preview import Preview
 from tests.runtime.kit import until
 
 NAME, PAY = "Roe", 98765

@@ -36,7 +36,7 @@ from hexdag_lab.runtime.journal.hash_chain import Link
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.leader.batch import Batch
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
-from hexdag_lab.worker.results import values
+from hexdag_lab.serialization import values
 
 EVENTS, PER_NODE, ROUNDS, AT_ONCE = 100_000, 4, 5, 50  # events of one node: started, lost, started, succeeded
 

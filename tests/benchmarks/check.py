@@ -18,7 +18,7 @@ from typing import NamedTuple
 import psutil
 
 from tests.benchmarks.page import command, machine
-from tests.plain_files.samples import write_rows
+from tests.judge.plain_files.samples import write_rows
 
 ROWS = 20_000
 SAMPLING_SECONDS = 0.1

@@ -34,9 +34,9 @@ from sklearn.model_selection import train_test_split
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
-from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
-from hexdag_lab.plain_files.judging.folds.preparation import FOLDS
-from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
+from hexdag_lab.judge.plain_files.judging.comparison.verdict import PairedScores, judge
+from hexdag_lab.judge.plain_files.judging.folds.preparation import FOLDS
+from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
 from tests.benchmarks.page import publish
 
 MAX_FRESH_ROWS = 8000

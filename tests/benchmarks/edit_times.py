@@ -32,7 +32,7 @@ import psutil
 from tests.benchmarks.check import HONEST
 from tests.benchmarks.commands import Usage, family_of, run_python
 from tests.benchmarks.page import machine, publish
-from tests.plain_files.samples import notebook_text, write_rows
+from tests.judge.plain_files.samples import notebook_text, write_rows
 
 ROWS = 8000
 CATEGORIES = {"meal": 4, "segment": 6, "channel": 4, "reserved": 8, "assigned": 9, "customer": 4}

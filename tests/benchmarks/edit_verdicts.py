@@ -32,8 +32,8 @@ from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
-from hexdag_lab.plain_files.judging.comparison.verdict import EditVerdict, PairedScores, judge, judge_total
-from hexdag_lab.plain_files.judging.version_runs.process import FITS
+from hexdag_lab.judge.plain_files.judging.comparison.verdict import EditVerdict, PairedScores, judge, judge_total
+from hexdag_lab.judge.plain_files.judging.version_runs.process import FITS
 from tests.benchmarks.page import command
 
 ROWS, TEST_ROWS = 600, 150

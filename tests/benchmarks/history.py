@@ -19,8 +19,8 @@ from contextlib import chdir
 from pathlib import Path
 
 import hexdag_lab as hx
-from hexdag_lab.file_changes.histories import history_lab
-from tests.file_changes.history.files import check_of, record, write
+from hexdag_lab.judge.file_changes.histories import history_lab
+from tests.judge.file_changes.history.files import check_of, record, write
 
 GOAL = 1.0  #: seconds
 ROUNDS = 5

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import hexdag_lab as hx
 from tests.benchmarks.page import command, machine
-from tests.plain_files.samples import CELLS, notebook_text, script_text, write_rows
+from tests.judge.plain_files.samples import CELLS, notebook_text, script_text, write_rows
 
 COLUMNS = 250
 WARM_UP = 5  #: experiments that do not count

@@ -15,12 +15,12 @@ from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.judging.first_stage import prepare_folds, run_file
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.study.opening import open_file_study, start_file_run
-from hexdag_lab.plain_files.study.options import StudyOptions
+from hexdag_lab.judge.plain_files.judging.first_stage import prepare_folds, run_file
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.study.opening import open_file_study, start_file_run
+from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from tests.benchmarks.page import command
-from tests.plain_files.samples import CELLS, notebook_text, write_rows
+from tests.judge.plain_files.samples import CELLS, notebook_text, write_rows
 
 STUDIES_EACH = 5
 

@@ -29,7 +29,7 @@ import numpy as np
 import pandas as pd
 
 import hexdag_lab as hx
-from hexdag_lab.built_in_agents.listing import default_agents
+from hexdag_lab.judge.built_in_agents.listing import default_agents
 
 ROWS = 600
 SHOPS = 250

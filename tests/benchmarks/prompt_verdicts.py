@@ -25,10 +25,10 @@ import numpy as np
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.cells import Place
-from hexdag_lab.plain_files.judging.comparison.prompt_edit import MAX_LEFT_OUT, judge_passes
-from hexdag_lab.plain_files.prompts.figures import pair_rows
-from hexdag_lab.plain_files.prompts.grader import Grader
-from hexdag_lab.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass, ScoreName
+from hexdag_lab.judge.plain_files.judging.comparison.prompt_edit import MAX_LEFT_OUT, judge_passes
+from hexdag_lab.judge.plain_files.prompts.figures import pair_rows
+from hexdag_lab.judge.plain_files.prompts.grader import Grader
+from hexdag_lab.judge.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass, ScoreName
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from tests.benchmarks.page import command
 

@@ -16,7 +16,7 @@ import numpy as np
 import pandas as pd
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results.preview import preview_of
+from hexdag_lab.serialization.preview import preview_of
 
 NODES = 10_000
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 
 from hexdag_lab.core.evidence.finding import caution, not_run
-from hexdag_lab.plain_files.running.confinement.child import cell_process
-from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy, project_folders
-from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.running.confinement.child import cell_process
+from hexdag_lab.judge.plain_files.running.confinement.private_copy import enter_private_copy, project_folders
+from hexdag_lab.judge.plain_files.source.reading import file_request
 
 
 def check_with_skore(checked):
@@ -30,8 +30,8 @@ def check_with_skore(checked):
 
 
 def run_with_skore(send, copy, request):
-    from hexdag_lab.plain_files import checks
-    from hexdag_lab.plain_files.judging.first_process import run_first
+    from hexdag_lab.judge.plain_files import checks
+    from hexdag_lab.judge.plain_files.judging.first_process import run_first
 
     checks.CHECKS.clear()
     checks.CHECKS["skore"] = check_with_skore

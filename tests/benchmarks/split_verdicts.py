@@ -18,12 +18,12 @@ from scipy.optimize import brentq
 from scipy.signal import lfilter
 
 from hexdag_lab.core.evidence.verdict_rule import confidence_of, verdict_of
-from hexdag_lab.plain_files.rows.time_order import longer_season
-from hexdag_lab.plain_files.study.graph import scores_of
-from hexdag_lab.worker.scores.comparison import compared
+from hexdag_lab.judge.plain_files.rows.time_order import longer_season
+from hexdag_lab.judge.plain_files.study.graph import scores_of
+from hexdag_lab.scores.comparison import compared
 from tests.benchmarks.page import command
-from tests.plain_files.test_evaluations import FOLDS, GROUPS, TIME
-from tests.plain_files.visits import READ, XY, prepare, write_script
+from tests.judge.plain_files.test_evaluations import FOLDS, GROUPS, TIME
+from tests.judge.plain_files.visits import READ, XY, prepare, write_script
 
 ROWS, CORRELATION = 2000, 0.8
 SCRIPTS = {

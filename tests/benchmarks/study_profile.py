@@ -23,9 +23,9 @@ with hx.Lab(store=sys.argv[3]) as lab:
 PARTS = {
     "imports": r"importlib\._bootstrap",
     "the first run, and preparing the folds": r"plain_files/(running/first_run|judging/folds)/",
-    "thawing the table": r"plain_files/running/execution/namespace\.py|worker/results/original\.py",
+    "thawing the table": r"plain_files/running/execution/namespace\.py|serialization/original\.py",
     "your code and its models": r"attempt \(\S*plain_files/running/execution/running\.py|joblib/parallel\.py",
-    "scoring": r"worker/scores/",
+    "scoring": r"hexdag_lab/scores/",
     "starting and confining processes": r"worker/sandbox/(?!.*worker/execute\.py)",
     "the rest of an attempt": r"worker/execute\.py",
     "the tuner": r"built_in_agents/tuner/",

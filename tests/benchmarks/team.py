@@ -20,7 +20,7 @@ from hexdag_lab.agent_tools.pages import size_of
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.proposals.advice import with_reviews
 from tests.benchmarks.page import command
-from tests.plain_files.samples import notebook_text
+from tests.judge.plain_files.samples import notebook_text
 
 ROWS = 200
 COUNTS = """lead_time stays_in_weekend_nights stays_in_week_nights adults children babies is_repeated_guest

@@ -17,8 +17,8 @@ import numpy as np
 from scipy.signal import lfilter
 
 from hexdag_lab.core.evidence.verdict_rule import confidence_of, verdict_of
-from hexdag_lab.worker.scores.comparison import compared
-from hexdag_lab.worker.scores.score import BLOCKS, OrderedScore, ordered_score
+from hexdag_lab.scores.comparison import compared
+from hexdag_lab.scores.score import BLOCKS, OrderedScore, ordered_score
 from tests.benchmarks.page import command
 
 SIZES = (200, 365, 1000)  #: test rows

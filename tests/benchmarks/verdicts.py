@@ -26,7 +26,7 @@ from sklearn.ensemble import RandomForestRegressor
 from sklearn.neural_network import MLPRegressor
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
+from hexdag_lab.judge.plain_files.judging.comparison.verdict import PairedScores, judge
 from tests.benchmarks.page import command
 from tests.benchmarks.scores import auc, f1, rmse
 

@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from tests.plain_files.samples import notebook_text
+from tests.judge.plain_files.samples import notebook_text
 from tests.runtime.kit import until
 
 from .conftest import JupyterLab, Pages

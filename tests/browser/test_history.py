@@ -9,8 +9,8 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from hexdag_lab.file_changes.histories import open_history
-from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.judge.file_changes.histories import open_history
+from hexdag_lab.judge.file_changes.history.reading import read_code
 from tests.runtime.kit import until
 from tests.views.histories import cells, record, record_week
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import expect
 
-from tests.plain_files.samples import notebook_text, write_rows
+from tests.judge.plain_files.samples import notebook_text, write_rows
 from tests.runtime.kit import until
 
 from .conftest import PHONE, JupyterLab, Pages, Start, dashboard_of, starting

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 import hexdag_lab as hx
-from tests.plain_files.visits import MODEL, READ, SPLIT, XY, write_script
+from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, write_script
 from tests.worker.sandbox.confined import MARKS
 
 from .conftest import Pages, Serving

@@ -13,8 +13,8 @@ from playwright.sync_api import expect
 import hexdag_lab as hx
 from hexdag_lab.views.model import board
 from hexdag_lab.views.render.module import bundle_text
+from tests.judge.plain_files.samples import NEIGHBOURS, write_notebook
 from tests.lab.study.conftest import DAG, improved, slope
-from tests.plain_files.samples import NEIGHBOURS, write_notebook
 
 from .conftest import PHONE, Pages, Serving
 from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture

@@ -7,8 +7,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.markdown import diff_fold
-from tests.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
-from tests.plain_files.test_check import REFITTED
+from tests.judge.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
+from tests.judge.plain_files.test_check import REFITTED
 
 
 @pytest.mark.slow
@@ -103,7 +103,7 @@ def interrupt(*_args, **_keywords):
 )
 def test_an_interrupt_ends_with_one_line(shell, monkeypatch, words, rest):
     (shell.home / "job.py").write_text("a = 1")
-    monkeypatch.setattr("hexdag_lab.plain_files.running.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.judge.plain_files.running.confinement.child.start_process", interrupt)
     monkeypatch.setattr("hexdag_lab.cli.file_history.history_of", interrupt)
     done = shell.run(*words.split())
     assert (done.returncode, done.stderr.strip()) == (130, f"hexdag-lab: interrupted{rest}")
@@ -112,8 +112,8 @@ def test_an_interrupt_ends_with_one_line(shell, monkeypatch, words, rest):
 @pytest.mark.parametrize("call", [hx.check, hx.improve, hx.history])
 def test_ipython_shows_an_interrupt_as_one_line(tmp_path, monkeypatch, call):
     (tmp_path / "job.py").write_text("a = 1")
-    monkeypatch.setattr("hexdag_lab.plain_files.running.confinement.child.start_process", interrupt)
-    monkeypatch.setattr("hexdag_lab.plain_files.history.open_history", interrupt)
+    monkeypatch.setattr("hexdag_lab.judge.plain_files.running.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.judge.plain_files.history.open_history", interrupt)
     with hx.Lab(pool="inline", store="memory://") as lab, pytest.raises(KeyboardInterrupt) as raised:
         call(tmp_path / "job.py", lab=lab)
     assert raised.value._render_traceback_() == ["Interrupted."]

@@ -3,7 +3,7 @@
 import psutil
 
 from tests.cli.conftest import until
-from tests.plain_files.samples import write_notebook
+from tests.judge.plain_files.samples import write_notebook
 from tests.worker.sandbox.confined import MARKS, is_gone
 
 pytestmark = MARKS

@@ -13,9 +13,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
-from hexdag_lab.file_changes.histories import history_lab
-from hexdag_lab.file_changes.history.text import history_lines
-from tests.file_changes.history.files import check_of, record, write
+from hexdag_lab.judge.file_changes.histories import history_lab
+from hexdag_lab.judge.file_changes.history.text import history_lines
+from tests.judge.file_changes.history.files import check_of, record, write
 
 JOB = Path("my job.py")
 

@@ -10,10 +10,10 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.file_changes.histories import history_lab, open_history
-from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.judge.file_changes.histories import history_lab, open_history
+from hexdag_lab.judge.file_changes.history.reading import read_code
 from tests.cli.conftest import until
-from tests.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
+from tests.judge.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]
@@ -116,7 +116,7 @@ def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_wa
 
 
 def test_by_default_the_search_ends_after_a_short_time(shell, monkeypatch):
-    monkeypatch.setattr("hexdag_lab.plain_files.study.options.short_search_seconds", lambda *_, **__: 1.0)
+    monkeypatch.setattr("hexdag_lab.judge.plain_files.study.options.short_search_seconds", lambda *_, **__: 1.0)
     write_notebook(shell.home)
     done = shell.run("improve", "circle.ipynb", "--yes", "--pool", "inline", "--folds", "1", "--json")
     assert "Limits      3 min" in done.stderr

@@ -10,8 +10,8 @@ from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.test_command_agent import all_ended, stand_in
 from tests.cli.conftest import until
+from tests.judge.plain_files.samples import write_notebook
 from tests.lab.study.conftest import DAG, improved, slope
-from tests.plain_files.samples import write_notebook
 
 pytestmark = pytest.mark.slow
 

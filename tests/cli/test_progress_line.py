@@ -9,8 +9,8 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.core.evidence.finding import failed
-from hexdag_lab.plain_files.judging.versions import BaseScore
-from hexdag_lab.plain_files.reporting.first_answer import FirstAnswer
+from hexdag_lab.judge.plain_files.judging.versions import BaseScore
+from hexdag_lab.judge.plain_files.reporting.first_answer import FirstAnswer
 
 ERASE_LINE = "\x1b[2K"
 SHOW_CURSOR = "\x1b[?25h"

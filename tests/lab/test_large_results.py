@@ -15,7 +15,7 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.lab.lazy_results import LazyResults, Unread
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.pools.dask.worker_table import Holders
-from hexdag_lab.worker.results import stored
+from hexdag_lab.serialization import stored
 from tests.worker.attempts import Blobs
 
 ROWS = 70_000

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results.preview import preview_of
+from hexdag_lab.serialization.preview import preview_of
 from tests.lab.conftest import until
 from tests.runtime.kit import open_gate, pass_gate
 

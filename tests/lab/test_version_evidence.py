@@ -16,9 +16,9 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.lab import version_evidence
 from hexdag_lab.lab.results import LAZY, read_result
 from hexdag_lab.lab.tools import disk
+from hexdag_lab.scores.comparison import compared
 from hexdag_lab.views.session.lab_pages import LabPages
 from hexdag_lab.views.session.user_session import UserSession
-from hexdag_lab.worker.scores.comparison import compared
 
 WAIT = 60
 

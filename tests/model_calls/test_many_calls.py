@@ -8,9 +8,9 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.persistent import packed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
-from hexdag_lab.interpreter_settings import Borrowed
 from hexdag_lab.runtime.journal import event_pages
 from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.support.interpreter_settings import Borrowed
 from hexdag_lab.worker.reporter import attempt_calls
 from tests.lab.conftest import until
 from tests.model_calls.billing import ask

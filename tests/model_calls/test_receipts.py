@@ -10,12 +10,12 @@ from genai_prices import Usage, calc_price
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
+from hexdag_lab.judge.plain_files.prompts.calls import RecordedCall, decode_calls, encode_calls
 from hexdag_lab.model_calls.listener import HeardCall
 from hexdag_lab.model_calls.receipts import receipt_for, reservation_for
 from hexdag_lab.model_calls.recorder import CallEnd
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
-from hexdag_lab.plain_files.prompts.calls import RecordedCall, decode_calls, encode_calls
 from hexdag_lab.runtime.publish.tracing import _gen_ai_attributes
 from tests.model_calls.billing import KEY, ask, body_of
 

@@ -13,7 +13,7 @@ from hexdag_lab.core.runs.model_calls import CallText
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls import texts
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter, encode_batch
-from hexdag_lab.worker.results import values
+from hexdag_lab.serialization import values
 
 
 class Blobs(dict):

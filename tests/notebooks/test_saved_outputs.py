@@ -6,13 +6,13 @@ import json
 
 import pytest
 
-from tests.plain_files.samples import notebook_text
+from tests.judge.plain_files.samples import notebook_text
 
 from .kernels import Kernel
 
 pytestmark = pytest.mark.slow
 ASK = """
-from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.source.reading import file_request
 print(file_request("model.ipynb", None, None).file.outdated_outputs)
 """
 PRINTS, DISPLAYS = "print('score', score)", "score"

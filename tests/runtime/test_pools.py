@@ -19,7 +19,7 @@ from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from hexdag_lab.runtime.pools.regions.federation import Federation
-from hexdag_lab.worker.results.values import INLINE
+from hexdag_lab.serialization.values import INLINE
 from tests.runtime.kit import executions, open_gate, pass_gate, ran, until
 
 DASK = pytest.param("dask", marks=pytest.mark.dask)

@@ -16,8 +16,8 @@ from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.runtime.artifacts import shipping
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.values import INLINE
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.values import INLINE
 from tests.worker.attempts import Blobs
 
 

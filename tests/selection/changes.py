@@ -12,16 +12,16 @@ from pathlib import Path, PurePosixPath
 #: The tests of `hexdag_lab/a/b` are in `tests/a/b`, or else in `tests/a`. These paths have further ones.
 ALSO_TESTED_IN = {
     "extensions/": ("tests/browser", "tests/extensions"),
-    "hexdag_lab/built_in_agents/feature_finder/": ("tests/feature_finder",),
-    "hexdag_lab/built_in_agents/prompt_writer/": ("tests/prompts",),
-    "hexdag_lab/built_in_agents/tuner/": ("tests/tuner",),
+    "hexdag_lab/judge/built_in_agents/feature_finder/": ("tests/judge/feature_finder",),
+    "hexdag_lab/judge/built_in_agents/prompt_writer/": ("tests/judge/prompts",),
+    "hexdag_lab/judge/built_in_agents/tuner/": ("tests/judge/tuner",),
     "hexdag_lab/command_agents/": ("tests/agents",),
     "hexdag_lab/core/": ("tests/lab", "tests/laws"),
     "hexdag_lab/lab/notebook/": ("tests/notebooks",),
     "hexdag_lab/llm": ("tests/agents",),
     "hexdag_lab/mcp": ("tests/agents",),
     "hexdag_lab/pickling/": ("tests/worker",),
-    "hexdag_lab/plain_files/prompts/": ("tests/prompts",),
+    "hexdag_lab/judge/plain_files/prompts/": ("tests/judge/prompts",),
     "hexdag_lab/runtime/": ("tests/conformance",),
     "hexdag_lab/views/": ("tests/browser",),
 }

@@ -7,7 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
-from hexdag_lab.worker.results.preview import preview_of
+from hexdag_lab.serialization.preview import preview_of
 from hexdag_lab.worker.steps.arguments import text_of
 from tests.tools.desk import result, start
 

@@ -10,8 +10,8 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.cli.main import main
 from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.serialization.case_keys import keyed_cases
 from hexdag_lab.views.web.api import state_of
-from hexdag_lab.worker.cases.keys import keyed_cases
 from tests.tools.desk import ME, PATIENCE, is_first, lines, open_gate, pass_gate
 from tests.tools.queue_desk import graph
 

@@ -8,9 +8,9 @@ import hexdag_lab as hx
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from hexdag_lab.core.evidence.row_changes import ChangedRow, CostOfPass, RowChanges, row_changes
-from hexdag_lab.file_changes.histories import open_history
-from hexdag_lab.file_changes.history.history import FileHistory
-from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.judge.file_changes.histories import open_history
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.reading import read_code
 
 LARGE = CostOfPass(300, 0.12, 90.0, ("large",))
 SMALL = CostOfPass(300, 0.03, 41.0, ("small",))

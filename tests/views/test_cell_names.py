@@ -15,7 +15,7 @@ from hexdag_lab.core.dag.regions import with_regions
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.render import terminal, terminal_study
 from hexdag_lab.views.session.board import _experiment_data
-from tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, write_notebook
+from tests.judge.plain_files.samples import CELLS, MODEL, NEIGHBOURS, write_notebook
 
 PROMPTS = ((4, 12), (6, 3))
 

@@ -15,22 +15,22 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.file_history import RecordedScore
 from hexdag_lab.core.evidence.finding import Finding
-from hexdag_lab.file_changes.histories import open_history
-from hexdag_lab.file_changes.history.reading import read_code
-from hexdag_lab.file_changes.history.recording import record_score
-from hexdag_lab.file_changes.history.shelf import Shelf
-from hexdag_lab.plain_files.reporting.changed_data import describe_new_rows
-from hexdag_lab.plain_files.source.waves.progress import publishing, running_position
+from hexdag_lab.judge.file_changes.histories import open_history
+from hexdag_lab.judge.file_changes.history.reading import read_code
+from hexdag_lab.judge.file_changes.history.recording import record_score
+from hexdag_lab.judge.file_changes.history.shelf import Shelf
+from hexdag_lab.judge.plain_files.reporting.changed_data import describe_new_rows
+from hexdag_lab.judge.plain_files.source.waves.progress import publishing, running_position
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from hexdag_lab.views.model.file_history import ONLY_SECRETS, version_rows
 from hexdag_lab.views.session.followed_file import FollowedFile
 from tests.depth import deep
-from tests.file_changes.history.files import write
+from tests.judge.file_changes.history.files import write
+from tests.judge.plain_files.samples import NEIGHBOURS, notebook_text, write_notebook
+from tests.judge.plain_files.test_fix_run import CELLS as LEAKY_CELLS
+from tests.judge.plain_files.test_fix_run import propose
+from tests.judge.plain_files.test_history import released  # noqa: F401
 from tests.lab.conftest import load
-from tests.plain_files.samples import NEIGHBOURS, notebook_text, write_notebook
-from tests.plain_files.test_fix_run import CELLS as LEAKY_CELLS
-from tests.plain_files.test_fix_run import propose
-from tests.plain_files.test_history import released  # noqa: F401
 from tests.runtime.kit import until
 from tests.views.histories import LEAK, OTHER_ROWS, cells, record, record_week
 from tests.views.protocol import only_declared_messages

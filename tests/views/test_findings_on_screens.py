@@ -16,8 +16,8 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.dag.cells import Place
 from hexdag_lab.core.evidence.caveat import Caveat
 from hexdag_lab.core.evidence.finding import MARKS, Finding, Option, caution, checklist, passed
+from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.lab.pull.pull import commit_message
-from hexdag_lab.plain_files.cell_search import Search
 from hexdag_lab.views.model.board import head
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.study_cell import study_cell
@@ -50,7 +50,7 @@ def ids_in_the_code():
 
 @pytest.mark.slow
 def test_each_check_has_one_section_in_the_manual():
-    from hexdag_lab.plain_files.checks import CHECKS as OF_FILES
+    from hexdag_lab.judge.plain_files.checks import CHECKS as OF_FILES
 
     assert sorted(CHECKS) == sorted({*ids_in_the_code(), *OF_FILES, "earlier_release"})
 
@@ -115,7 +115,7 @@ def test_every_check_reaches_every_screen(tmp_path, monkeypatch):
         for check, state in zip(CHECKS, states, strict=True)
         if check not in ("pause", "control")  # the cell leaves these two out while they are no news
     ]
-    monkeypatch.setattr("hexdag_lab.plain_files.study.driver.check_cluster", lambda lab, plan: planted)
+    monkeypatch.setattr("hexdag_lab.judge.plain_files.study.driver.check_cluster", lambda lab, plan: planted)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         study = hx.improve("rows.ipynb", lab=lab, agents=[], folds=1)
         run = study.run

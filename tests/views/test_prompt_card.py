@@ -14,8 +14,8 @@ from hexdag_lab.core.evidence.file_check import BaseComparison
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.row_changes import ChangedRow, RowChanges, row_changes
 from hexdag_lab.core.evidence.row_text import rows_in_view
-from hexdag_lab.plain_files.reporting.edit_text import EditText
-from hexdag_lab.plain_files.reporting.report_text import ReportText
+from hexdag_lab.judge.plain_files.reporting.edit_text import EditText
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText
 from hexdag_lab.views.model.changed_lines import changed_lines
 from hexdag_lab.views.model.evidence import evidence_data
 from hexdag_lab.views.model.file_history import version_rows

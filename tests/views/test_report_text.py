@@ -13,8 +13,8 @@ from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, MainScore
 from hexdag_lab.core.evidence.finding import Finding, Option, not_run, passed
 from hexdag_lab.core.evidence.keep_rule import KeepReason
-from hexdag_lab.plain_files.reporting.edit_text import EditText
-from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
+from hexdag_lab.judge.plain_files.reporting.edit_text import EditText
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText, spell_advice
 from hexdag_lab.views.model.changed_lines import changed_lines
 from hexdag_lab.views.model.verdict_card import card_of_edit
 from hexdag_lab.views.render.terminal_report import ReportCommands, print_report

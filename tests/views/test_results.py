@@ -7,10 +7,10 @@ import pydantic
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.serialization.preview import fitted, preview_of, size_of
+from hexdag_lab.serialization.preview_html import html_of
 from hexdag_lab.views.model.final_results import final_results
 from hexdag_lab.views.model.readable import is_markdown, readable
-from hexdag_lab.worker.results.preview import fitted, preview_of, size_of
-from hexdag_lab.worker.results.preview_html import html_of
 
 REPORT = "# Heat pumps\n\n" + "They are **efficient**. " * 200 + "The end."
 

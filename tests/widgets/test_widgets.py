@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.source.waves.progress import publishing
+from hexdag_lab.judge.plain_files.source.waves.progress import publishing
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from tests.runtime.kit import until
 from tests.views.histories import record

@@ -15,8 +15,8 @@ from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.pickling.ship import pack
+from hexdag_lab.serialization import values
 from hexdag_lab.worker.execute import AttemptOutcome, Services, execute
-from hexdag_lab.worker.results import values
 from hexdag_lab.worker.results.recent import Recent
 from hexdag_lab.worker.safepoint import Answers
 

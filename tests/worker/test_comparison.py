@@ -9,9 +9,9 @@ from scipy import sparse, stats
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.experiment import EXACT, ROUNDED
-from hexdag_lab.worker.results import plain
-from hexdag_lab.worker.scores.comparison import compared
-from hexdag_lab.worker.scores.fingerprint import fingerprint_of
+from hexdag_lab.scores.comparison import compared
+from hexdag_lab.scores.fingerprint import fingerprint_of
+from hexdag_lab.serialization import plain
 
 
 def test_the_variance_is_that_of_the_rows_and_of_both_sides_fits_with_welchs_degrees_of_freedom():

@@ -15,9 +15,9 @@ from hexdag_lab.core.base.errors import DagError, HexdagError
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.serialization import values
 from hexdag_lab.worker.context import CodeBlob, Note
 from hexdag_lab.worker.execute import NOTHING
-from hexdag_lab.worker.results import values
 from tests.worker.attempts import attempt
 
 

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from dask.sizeof import sizeof
 
+from hexdag_lab.serialization.original import original
 from hexdag_lab.worker.dask.tasks import RECORD
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome
-from hexdag_lab.worker.results.original import original
 
 
 def test_the_size_of_an_outcome_is_that_of_its_value() -> None:

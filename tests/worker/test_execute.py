@@ -19,10 +19,10 @@ from pydantic import BaseModel, model_validator
 
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input
+from hexdag_lab.serialization import stored, values
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services, execute
 from hexdag_lab.worker.failures import with_sources
-from hexdag_lab.worker.results import stored, values
 from tests.worker.attempts import attempt
 
 # -- what goes in

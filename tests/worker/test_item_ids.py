@@ -8,11 +8,11 @@ import threading
 
 import pytest
 
-from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.serialization.content_ids import ContentIds
 
 PROGRAM = """
 from pydantic import BaseModel
-from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.serialization.content_ids import ContentIds
 
 class Paper(BaseModel):
     title: str

@@ -7,9 +7,9 @@ import pandas as pd
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker.scores.columns import columns_in
-from hexdag_lab.worker.scores.label_search import find_labels, scored_labels
-from hexdag_lab.worker.scores.measure import measured, numbers_of
+from hexdag_lab.scores.columns import columns_in
+from hexdag_lab.scores.label_search import find_labels, scored_labels
+from hexdag_lab.scores.measure import measured, numbers_of
 
 RNG = np.random.default_rng(0)
 PRICE = RNG.lognormal(5, 1, 400)

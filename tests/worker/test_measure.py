@@ -14,10 +14,10 @@ from scipy.stats import sem, ttest_rel
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.sandbox import Measure
-from hexdag_lab.worker.metrics import metrics_of
-from hexdag_lab.worker.results import plain
-from hexdag_lab.worker.scores.comparison import compared
-from hexdag_lab.worker.scores.measure import Numbers, measured, numbers_of
+from hexdag_lab.scores.comparison import compared
+from hexdag_lab.scores.measure import Numbers, measured, numbers_of
+from hexdag_lab.scores.metrics import metrics_of
+from hexdag_lab.serialization import plain
 
 
 def interval(after, before):

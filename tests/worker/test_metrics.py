@@ -10,8 +10,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from hexdag_lab.worker.metrics import ALL_POINTS, NAMES, POINTS, Metrics, metrics_of
-from hexdag_lab.worker.results import values
+from hexdag_lab.scores.metrics import ALL_POINTS, NAMES, POINTS, Metrics, metrics_of
+from hexdag_lab.serialization import values
 
 
 class Tensor:

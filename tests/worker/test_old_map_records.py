@@ -5,12 +5,12 @@ import json
 import pytest
 
 from hexdag_lab.core.runs.items import Each, ItemRow
-from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.item_source import source_of
 from hexdag_lab.worker.maps.naming import name_items
 from hexdag_lab.worker.maps.old_records import OldRecords
 from hexdag_lab.worker.maps.outcomes import ItemOutcome
-from hexdag_lab.worker.maps.source import source_of
-from hexdag_lab.worker.results import values
 
 
 @pytest.mark.parametrize("release", ["0.6", "0.7"])

@@ -18,8 +18,8 @@ import scipy.sparse
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.worker.results import stored, values
-from hexdag_lab.worker.results.original import _copied, original
+from hexdag_lab.serialization import stored, values
+from hexdag_lab.serialization.original import _copied, original
 from tests.worker.attempts import attempt
 
 
@@ -132,9 +132,7 @@ def changed(a):
 @pytest.mark.parametrize("timeout", [None, 30])
 def test_an_array_that_nobody_else_has_is_copied_for_its_readers_only(fn, timeout, monkeypatch):
     copied = []
-    monkeypatch.setattr(
-        "hexdag_lab.worker.results.original._copied", lambda buffer: copied.append(1) or _copied(buffer)
-    )
+    monkeypatch.setattr("hexdag_lab.serialization.original._copied", lambda buffer: copied.append(1) or _copied(buffer))
     ups = {"a": attempt(awaited).outcome} if fn is changed else {}
     outcome = attempt(fn, timeout=timeout, pool=ups).outcome
     assert len(copied) == len(ups)
@@ -149,7 +147,7 @@ def test_an_awaited_array_is_not_copied_though_its_task_is_still_held(monkeypatc
 
     copied = []
     monkeypatch.setattr(sys, "kept", None, raising=False)
-    monkeypatch.setattr("hexdag_lab.worker.results.original._copied", copied.append)
+    monkeypatch.setattr("hexdag_lab.serialization.original._copied", copied.append)
     assert attempt(leaves_its_task).outcome.ok
     assert copied == []
 

@@ -15,8 +15,8 @@ from hexdag_lab.core.base.errors import NotAllowed, SchemaError
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.runs.inputs import differing
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
-from hexdag_lab.worker.results import parts, stored, values
-from hexdag_lab.worker.results.original import original
+from hexdag_lab.serialization import parts, stored, values
+from hexdag_lab.serialization.original import original
 from tests.worker.attempts import Blobs
 
 ROWS = 20_000
@@ -176,7 +176,7 @@ def test_a_value_can_be_carried_to_a_reader_without_the_blob_store():
 def test_reading_hashes_each_byte_once(value, tmp_path, monkeypatch):
     blobs, hashed, sha256 = FileBlobs(tmp_path), [], hashlib.sha256
     kept = stored.keep(value, blobs.put)
-    for place in ("hashlib.sha256", "hexdag_lab.worker.results.values.sha256"):
+    for place in ("hashlib.sha256", "hexdag_lab.serialization.values.sha256"):
         monkeypatch.setattr(place, lambda data: hashed.append(len(data)) or sha256(data))
     stored.read(kept, blobs.get)
     assert sum(hashed) == sum(blob.size for blob in blobs.listed())

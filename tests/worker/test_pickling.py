@@ -7,7 +7,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.pickling.ship import load, pack
-from hexdag_lab.worker.results import values
+from hexdag_lab.serialization import values
 from tests.core.dag.test_code import Notebook
 from tests.worker.attempts import attempt
 

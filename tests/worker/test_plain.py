@@ -21,9 +21,9 @@ from scipy import sparse
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.original import Original
-from hexdag_lab.worker.results.plain import NotPlain, dumps, loads
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.original import Original
+from hexdag_lab.serialization.plain import NotPlain, dumps, loads
 
 BERLIN = ZoneInfo("Europe/Berlin")
 DAYS = pd.date_range("2026-10-24", periods=3, tz="Europe/Berlin", name="day")

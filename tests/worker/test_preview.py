@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import pytest
 
+from hexdag_lab.serialization import preview, values
+from hexdag_lab.serialization.preview import Preview, parts_of, preview_of
 from hexdag_lab.views.model.node_panel import shown_as_data
-from hexdag_lab.worker.results import preview, values
-from hexdag_lab.worker.results.preview import Preview, parts_of, preview_of
 
 ID = 1234567890123456789
 
@@ -235,7 +235,7 @@ def test_a_grid_of_seaborn_is_a_picture():
 def test_a_huge_table_is_not_read_for_its_ranges(monkeypatch):
     import pandas as pd
 
-    monkeypatch.setattr("hexdag_lab.worker.results.preview_tables.MOST_CELLS", 6)
+    monkeypatch.setattr("hexdag_lab.serialization.preview_tables.MOST_CELLS", 6)
     for make in (np.asarray, pd.DataFrame):
         small, huge = (preview_of(make(np.ones((rows, 2)))).data for rows in (3, 4))
         assert "max" in small["columns"][0]

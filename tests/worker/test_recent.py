@@ -10,8 +10,9 @@ import numpy as np
 import pytest
 
 from hexdag_lab.blobs import FileBlobs
-from hexdag_lab.worker.results import memory, recent, stored
-from hexdag_lab.worker.results.original import original
+from hexdag_lab.serialization import memory, stored
+from hexdag_lab.serialization.original import original
+from hexdag_lab.worker.results import recent
 from hexdag_lab.worker.results.recent import Recent
 from tests.worker.attempts import Blobs, attempt
 

@@ -12,9 +12,9 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.pickling.ship import has_safe_points
+from hexdag_lab.serialization import values
 from hexdag_lab.worker import safepoint
 from hexdag_lab.worker.execute import NOTHING
-from hexdag_lab.worker.results import values
 from hexdag_lab.worker.safepoint import Answers, Displaced
 from tests.worker.attempts import Attempt, attempt
 

@@ -17,7 +17,7 @@ import polars as pl
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results import plain, values
+from hexdag_lab.serialization import plain, values
 
 RNG = np.random.default_rng(0)
 LABELS = RNG.integers(0, 2, 30)
@@ -377,7 +377,7 @@ def test_a_few_rows_of_a_rare_class_give_no_interval(positives, has_interval):
 def test_every_metric_of_scikit_learn_has_its_direction() -> None:
     from sklearn import metrics
 
-    from hexdag_lab.worker.scores.score import _direction
+    from hexdag_lab.scores.score import _direction
 
     scorers = [metrics.get_scorer(name) for name in metrics.get_scorer_names() if "likelihood_ratio" not in name]
     expected = {scorer._score_func.__name__: "max" if scorer._sign > 0 else "min" for scorer in scorers}

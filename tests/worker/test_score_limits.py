@@ -10,9 +10,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.verdict_rule import verdict_of
-from hexdag_lab.worker.results import plain
-from hexdag_lab.worker.scores.comparison import compared
-from hexdag_lab.worker.scores.score import OrderedScore, ordered_score
+from hexdag_lab.scores.comparison import compared
+from hexdag_lab.scores.score import OrderedScore, ordered_score
+from hexdag_lab.serialization import plain
 
 ROWS = 360
 BLOCKS = np.arange(ROWS) // 15

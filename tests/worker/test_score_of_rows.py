@@ -12,8 +12,8 @@ import pytest
 from sklearn.metrics import accuracy_score, f1_score, mean_absolute_error, roc_auc_score
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results import plain
-from hexdag_lab.worker.scores.paired import measure_pair
+from hexdag_lab.scores.paired import measure_pair
+from hexdag_lab.serialization import plain
 
 TEXTS = [f"secret ticket {number}" for number in range(40)]
 LABELS = ["billing", "login"] * 20

@@ -10,8 +10,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.serialization.preview import PENDING_TEXT, awaited_for
 from hexdag_lab.worker import showing
-from hexdag_lab.worker.results.preview import PENDING_TEXT, awaited_for
 from tests.worker.attempts import attempt
 
 GO = threading.Event()

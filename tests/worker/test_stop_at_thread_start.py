@@ -6,7 +6,8 @@ import threading
 from contextlib import suppress
 from queue import SimpleQueue
 
-from hexdag_lab.worker.process.timeout import RunningCall, Stopped
+from hexdag_lab.support.stopped import Stopped
+from hexdag_lab.worker.process.timeout import RunningCall
 
 
 def test_a_call_is_not_interrupted_while_it_starts_a_thread():

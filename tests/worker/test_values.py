@@ -18,7 +18,7 @@ import numpy as np
 import pytest
 
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.worker.results.values import decode, encode, in_pool, rough_size
+from hexdag_lab.serialization.values import decode, encode, in_pool, rough_size
 
 
 @dataclass(frozen=True)

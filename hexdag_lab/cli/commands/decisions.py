@@ -21,7 +21,7 @@ from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.proposal import BallotOptions, Voted
 from hexdag_lab.lab.tools.saved_votes import count_saved_votes
-from hexdag_lab.text_files import read_text
+from hexdag_lab.support.text_files import read_text
 from hexdag_lab.views.model.card_model import revision_notes
 from hexdag_lab.views.model.questions import typed_result
 

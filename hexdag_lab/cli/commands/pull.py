@@ -25,7 +25,7 @@ def add(commands: Commands) -> None:
 
 
 def _pull(options: argparse.Namespace) -> int:
-    from hexdag_lab.file_changes.history.pulls import pull
+    from hexdag_lab.judge.file_changes.history.pulls import pull
 
     if options.file is None and not options.markdown:
         raise ValueError(f"name the file to write, as in: hexdag-lab pull {options.run} notebook.ipynb")

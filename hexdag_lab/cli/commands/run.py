@@ -33,7 +33,7 @@ from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.results import listed
 from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.runtime.stores import where
-from hexdag_lab.worker.results import values
+from hexdag_lab.serialization import values
 from hexdag_lab.worker.steps.dry_guards import loading_for
 
 MAX_PLANNED = 10  #: actions that are printed after a dry run

@@ -19,7 +19,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED, Sandbox
 from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
 from hexdag_lab.lab import Experiment, Lab, Run, Study
-from hexdag_lab.text_files import read_text
+from hexdag_lab.support.text_files import read_text
 
 POOL = '"dask", "inline" or a scheduler, if no process leads'
 USAGE = "%(prog)s (FILE | RUN OBJECTIVE) [OPTIONS] [-- SCRIPT'S ARGS]"

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from hexdag_lab.agents import Agent, hosts, name_of
-from hexdag_lab.built_in_agents.listing import built_in_names
 from hexdag_lab.cli.named_agents import named_agents
 from hexdag_lab.cli.parser import Commands, screen
 from hexdag_lab.command_agents.programs import PROGRAMS
@@ -17,6 +16,7 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.machine.studies.team import check_invitation
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.studies.terms import is_study, parent_of
+from hexdag_lab.judge.built_in_agents.listing import built_in_names
 from hexdag_lab.lab import Experiment, Study
 from hexdag_lab.lab.agents.invitation import invited
 from hexdag_lab.lab.lab import connection_of

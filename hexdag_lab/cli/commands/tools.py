@@ -19,7 +19,7 @@ from hexdag_lab.core.base.safe_text import quoted, safe
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.agents.invitation import Guest, invited, with_password
 from hexdag_lab.lab.lab import connection_of
-from hexdag_lab.text_files import read_stdin, read_text
+from hexdag_lab.support.text_files import read_stdin, read_text
 
 if TYPE_CHECKING:
     from hexdag_lab.agent_tools.tools import Tool

@@ -89,7 +89,7 @@ def _status(row: RunRow) -> str:
 def _runs(options: argparse.Namespace) -> None:
     from rich.table import Table
 
-    from hexdag_lab.file_changes.histories import file_histories
+    from hexdag_lab.judge.file_changes.histories import file_histories
 
     table = Table("run", "status", "version", "nodes", "open", "by")
     with watched(options.store) as lab:

@@ -6,7 +6,9 @@ Users' programs import these names, and pickles in stores contain them.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
@@ -260,7 +262,7 @@ _REGROUPED = {
         "vectorizers writing"
     ),
 }
-#: Modules by their name in 0.5 to 0.7, and today.
+#: Modules by their name in 0.5 to 0.7, and in 0.8.
 _SINCE_0_5 = {
     **{
         f"{old}.{module}": f"{new}.{module}" for (old, new), modules in _REGROUPED.items() for module in modules.split()
@@ -286,17 +288,61 @@ _FORMER_PACKAGES = {
     "lab.history",
     "lab.tidying",
     "tuner",
+    "worker.cases",
     *(f"plain_files.{name}" for name in _FORMER_FOLDERS.split()),
 }
 
-MOVED = {old: _SINCE_0_5.get(name, name) for old, name in _UNTIL_0_5.items()} | _SINCE_0_5
+_SERIALIZATION = (
+    "columns masks memory original parts plain plain_pandas plain_parts plain_polars plain_sparse preview "
+    "preview_html preview_pictures preview_records preview_tables stored value_text values"
+)
+#: Modules and whole packages by their name in 0.8, and today.
+_SINCE_0_8 = {
+    "built_in_agents": "judge.built_in_agents",
+    "file_changes": "judge.file_changes",
+    "import_hooks": "support.import_hooks",
+    "interpreter_settings": "support.interpreter_settings",
+    "json_text": "support.json_text",
+    "new_interpreter": "support.new_interpreter",
+    "plain_files": "judge.plain_files",
+    "standard_types": "support.standard_types",
+    "step_tickets": "support.step_tickets",
+    "text_files": "support.text_files",
+    "worker.cases.keys": "serialization.case_keys",
+    "worker.cases.offers": "serialization.case_offers",
+    "worker.maps.identity": "serialization.content_ids",
+    "worker.maps.source": "serialization.item_source",
+    "worker.metrics": "scores.metrics",
+    "worker.process.open_figures": "support.open_figures",
+    "worker.scores": "scores",
+    **{f"worker.results.{module}": f"serialization.{module}" for module in _SERIALIZATION.split()},
+}
+_UNTIL_0_8 = {new: old for old, new in _SINCE_0_8.items()}
+
+
+def _renamed(name: str, moves: Mapping[str, str]) -> str:
+    """Return a module's name after its own move, or after that of the nearest package around it."""
+    package = name
+    while package and package not in moves:
+        package = package.rpartition(".")[0]
+    if not package:
+        return name
+    return moves[package] + name.removeprefix(package)
+
+
+_NAME_IN_0_8 = {old: _SINCE_0_5.get(name, name) for old, name in _UNTIL_0_5.items()} | _SINCE_0_5
+#: Modules that had moved by 0.8: today's name for each earlier one.
+MOVED = {old: _renamed(name, _SINCE_0_8) for old, name in _NAME_IN_0_8.items()}
 _NAME_IN_0_5 = {_HOME + new: _HOME + old for old, new in _SINCE_0_5.items()}
 _FIRST_NAME = {_HOME + new: _HOME + old for old, new in _UNTIL_0_5.items() if old not in _MERGED}
 
 
 def released_name(module: str) -> str:
     """The name that a module was first released under. Digests of users' code contain it, so they outlast a move."""
-    name = _NAME_IN_0_5.get(module, module)
+    if not module.startswith(_HOME):
+        return module
+    name = _HOME + _renamed(module.removeprefix(_HOME), _UNTIL_0_8)
+    name = _NAME_IN_0_5.get(name, name)
     return _FIRST_NAME.get(name, name)
 
 
@@ -307,9 +353,21 @@ def names_of_former_module(package: str) -> Callable[[str], Any]:
         # The import system asks for a submodule here before it loads it.
         if name.startswith("__") or find_spec(f"{package}.{name}") is not None:
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
-        return getattr(import_module(_HOME + MOVED[package.removeprefix(_HOME)]), name)
+        former_name = _renamed(package.removeprefix(_HOME), _UNTIL_0_8)
+        return getattr(import_module(_HOME + MOVED[former_name]), name)
 
     return find
+
+
+def _find_moved(name: str) -> ModuleSpec | None:
+    """Return the spec of the module that once had a name, or None if none had."""
+    today = _renamed(name, _SINCE_0_8)
+    if today != name:
+        # Its package may be one of those that were dissolved before 0.8.
+        with suppress(ModuleNotFoundError):
+            if spec := find_spec(_HOME + today):
+                return spec
+    return find_spec(_HOME + MOVED[name]) if name in MOVED else None
 
 
 class _Finder:
@@ -318,19 +376,46 @@ class _Finder:
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        if fullname.removeprefix(_HOME) in _FORMER_PACKAGES:
+        if not fullname.startswith(_HOME):
+            return None
+        name = fullname.removeprefix(_HOME)
+        if name in _FORMER_PACKAGES:
             return ModuleSpec(fullname, None, is_package=True)
-        loader: Any = self
-        return ModuleSpec(fullname, loader) if fullname.removeprefix(_HOME) in MOVED else None
+        moved = _find_moved(name)
+        if moved is None:
+            return None
+        is_package = moved.submodule_search_locations is not None
+        loader: Any = _PackageAlias(moved.name) if is_package else _ModuleAlias(moved.name)
+        return ModuleSpec(fullname, loader, is_package=is_package)
+
+
+class _ModuleAlias:
+    """Loads a module under its former name. Both names give the same object."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        module = import_module(_HOME + MOVED[spec.name.removeprefix(_HOME)])
+        module = import_module(self._name)
         spec.loader_state = module.__spec__  # the import system replaces it; `exec_module` puts it back
         return module
 
     def exec_module(self, module: ModuleType) -> None:
         spec = module.__spec__
         module.__spec__ = spec.loader_state if spec else None
+
+
+class _PackageAlias:
+    """Loads an empty package that forwards its names. With the real path, Python would load each module again."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        vars(module)["__getattr__"] = partial(getattr, import_module(self._name))
 
 
 sys.meta_path.append(_Finder())

@@ -9,7 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from hexdag_lab.json_text import Member, members_at, position_of
+from hexdag_lab.support.json_text import Member, members_at, position_of
 
 _NOT_RUN = {"outputs": "[]", "execution_count": "null"}
 _LINE = re.compile(r"[^\n]*\n|[^\n]+")

@@ -16,8 +16,8 @@ from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.results import warn_user
 from hexdag_lab.runtime.artifacts.shipping import Shipping
-from hexdag_lab.worker.cases.offers import MAX_INLINE, batches, new_cases
-from hexdag_lab.worker.results.stored import as_blob
+from hexdag_lab.serialization.case_offers import MAX_INLINE, batches, new_cases
+from hexdag_lab.serialization.stored import as_blob
 from hexdag_lab.worker.steps.dry_guards import is_loading_dry_run
 from hexdag_lab.worker.steps.dry_listing import dry_scope, is_dry_child
 

@@ -15,9 +15,9 @@ from hexdag_lab.core.runs.cases import CaseRecord, NewCase
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.lab.results import warn_user
 from hexdag_lab.runtime.publish.past_cases import whole_row
-from hexdag_lab.worker.cases.keys import record_key
-from hexdag_lab.worker.cases.offers import field_texts
-from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.serialization.case_keys import record_key
+from hexdag_lab.serialization.case_offers import field_texts
+from hexdag_lab.serialization.content_ids import ContentIds
 
 MAX_NAMED = 5  #: keys or fields in a warning
 MAX_GUESSES = 20  #: at the fields of one key, since several fields may have the same value

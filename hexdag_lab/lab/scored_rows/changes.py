@@ -11,7 +11,7 @@ from hexdag_lab.core.evidence.row_changes import ChangedRow
 from hexdag_lab.core.runs.metrics import Direction
 from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.runtime.publish.run_view import RunView, has_no_preview
-from hexdag_lab.worker.scores.row_gains import gains_of
+from hexdag_lab.scores.row_gains import gains_of
 
 from .tracing import TracedRows
 

@@ -11,8 +11,8 @@ from itertools import islice
 from numbers import Number
 from typing import Any
 
-from hexdag_lab.worker.scores.row_hashes import Hashes
-from hexdag_lab.worker.scores.row_marks import cells_of, hashes_of_texts, text_of
+from hexdag_lab.scores.row_hashes import Hashes
+from hexdag_lab.scores.row_marks import cells_of, hashes_of_texts, text_of
 
 MAX_DEPTH = 3  #: of containers inside each other
 MAX_MEMBERS = 50  #: of a dict or a tuple that holds columns, or fields of a row

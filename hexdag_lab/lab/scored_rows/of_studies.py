@@ -17,7 +17,7 @@ from hexdag_lab.core.runs.experiment import BASELINE
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.scores.score import Score
+from hexdag_lab.scores.score import Score
 
 from .changes import changed_rows, why_withheld
 from .reading import read_or_none

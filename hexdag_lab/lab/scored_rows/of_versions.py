@@ -20,10 +20,10 @@ from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.results import read_result
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.scores.paired import PairedMeasure, measure_pair
-from hexdag_lab.worker.scores.row_gains import allow_for_failures
-from hexdag_lab.worker.scores.row_marks import is_mean_of
-from hexdag_lab.worker.scores.score import MEAN, Score, score
+from hexdag_lab.scores.paired import PairedMeasure, measure_pair
+from hexdag_lab.scores.row_gains import allow_for_failures
+from hexdag_lab.scores.row_marks import is_mean_of
+from hexdag_lab.scores.score import MEAN, Score, score
 
 from .changes import changed_rows, why_withheld
 from .reading import read_or_none

@@ -15,10 +15,10 @@ from numpy.typing import NDArray
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.scores.row_hashes import Hashes, row_hashes
-from hexdag_lab.worker.scores.row_marks import RowMarks, cells_of, text_of
-from hexdag_lab.worker.scores.score import Score
-from hexdag_lab.worker.scores.score_rows import one_mark, rows_digest
+from hexdag_lab.scores.row_hashes import Hashes, row_hashes
+from hexdag_lab.scores.row_marks import RowMarks, cells_of, text_of
+from hexdag_lab.scores.score import Score
+from hexdag_lab.scores.score_rows import one_mark, rows_digest
 
 from .columns import RowColumn, columns_of
 

@@ -15,16 +15,16 @@ from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.results import stored, values
+from hexdag_lab.serialization import stored, values
 
 if TYPE_CHECKING:  # numpy is slow to load
-    from hexdag_lab.worker.scores.measure import Numbers
+    from hexdag_lab.scores.measure import Numbers
 
 
 def objective_score(view: RunView, node: str, metric: str, shipping: Shipping) -> tuple[str, Measure]:
     """Return the metric of the objective, and the baseline's score. Without a name, it is the node's own `metric=`."""
-    from hexdag_lab.worker.results import plain
-    from hexdag_lab.worker.scores.measure import with_reported
+    from hexdag_lab.scores.measure import with_reported
+    from hexdag_lab.serialization import plain
 
     own = view.dag.nodes[node].metric
     if own and not metric and _has_score(view, node, own):
@@ -42,7 +42,7 @@ def objective_score(view: RunView, node: str, metric: str, shipping: Shipping) -
 
 def fingerprint(view: RunView, node: str, objective: str, metric: str) -> Fingerprint | None:
     """Return the fingerprint of a node's result, or of the objective's score; None if it cannot be read here."""
-    from hexdag_lab.worker.scores.fingerprint import fingerprint_of
+    from hexdag_lab.scores.fingerprint import fingerprint_of
 
     if view.state.nodes[node].result is None:
         return None
@@ -91,7 +91,7 @@ def _has_score(view: RunView, node: str, metric: str) -> bool:
 
 
 def _measure(node: str, numbers: Numbers) -> Measure:
-    from hexdag_lab.worker.scores.measure import measured
+    from hexdag_lab.scores.measure import measured
 
     try:
         return measured(numbers)
@@ -101,7 +101,7 @@ def _measure(node: str, numbers: Numbers) -> Measure:
 
 
 def _numbers(view: RunView, node: str, metric: str) -> Numbers:
-    from hexdag_lab.worker.scores.measure import numbers_of
+    from hexdag_lab.scores.measure import numbers_of
 
     try:
         return numbers_of(view.result(node), metric)

@@ -37,8 +37,8 @@ from hexdag_lab.lab.pull.preview import diff_in_file
 from hexdag_lab.lab.source_change import stored_functions
 from hexdag_lab.lab.waiting import wait
 from hexdag_lab.runtime.publish.run_view import RunView, preview_in
+from hexdag_lab.serialization.preview import Preview
 from hexdag_lab.worker.cell.recording import OutputItem
-from hexdag_lab.worker.results.preview import Preview
 
 from .changes import withheld_in
 

@@ -17,7 +17,7 @@ from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.run_view import RunView
 
 if TYPE_CHECKING:  # numpy is slow to load
-    from hexdag_lab.worker.scores.columns import Column
+    from hexdag_lab.scores.columns import Column
 
 MAX_PATH_LENGTH = 120
 
@@ -58,7 +58,7 @@ class _LabelSearch:
 
     def _candidates(self, score: Measure | None) -> Iterator[tuple[str, list[Column]]]:
         """Yield inputs of the holdout, each with the columns among which the labels would be."""
-        from hexdag_lab.worker.scores.label_search import class_count, is_row_numbers, scored_labels
+        from hexdag_lab.scores.label_search import class_count, is_row_numbers, scored_labels
 
         dag, may_change = self._view.dag, self._terms.may_change
         changed = dag.below(*may_change) | {*may_change}
@@ -82,9 +82,9 @@ class _LabelSearch:
 
     def _test_for_inputs(self) -> Callable[[Column], bool]:
         """The holdout may take the inputs of its rows only for `row=`, and changed code may read those."""
-        from hexdag_lab.worker.scores.measure import numbers_of
-        from hexdag_lab.worker.scores.row_marks import hashes_of_texts
-        from hexdag_lab.worker.scores.score import Score
+        from hexdag_lab.scores.measure import numbers_of
+        from hexdag_lab.scores.row_marks import hashes_of_texts
+        from hexdag_lab.scores.score import Score
 
         inputs: set[int] = set()
         with suppress(HexdagError):
@@ -94,7 +94,7 @@ class _LabelSearch:
         return lambda column: bool(inputs) and inputs.issubset(hashes_of_texts(column.values).tolist())
 
     def _find(self, source: str, labels: Column) -> Column | None:
-        from hexdag_lab.worker.scores.label_search import find_labels
+        from hexdag_lab.scores.label_search import find_labels
 
         dag = self._view.dag
         origins = {source, *self._inputs_of(dag.above(source) | {source})} if source in dag else {source}
@@ -116,7 +116,7 @@ class _LabelSearch:
         return {column.path for column in self._columns_of(name)}
 
     def _columns_of(self, name: str) -> list[Column]:
-        from hexdag_lab.worker.scores.columns import columns_in
+        from hexdag_lab.scores.columns import columns_in
 
         if name not in self._columns:
             self._columns[name] = []

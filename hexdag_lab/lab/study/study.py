@@ -53,7 +53,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.publish.call_list import CallList
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.results.preview import Preview
+from hexdag_lab.serialization.preview import Preview
 
 from .builders import ChangeBuilder, Submission, builder_for
 from .experiment import Experiment, send_to_study, speaker

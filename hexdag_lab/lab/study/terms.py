@@ -44,7 +44,7 @@ from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.file_check import checked_state
 from hexdag_lab.lab.results import remake_lost
 from hexdag_lab.runtime.publish.run_view import RunView
-from hexdag_lab.worker.results import values
+from hexdag_lab.serialization import values
 from hexdag_lab.worker.sandbox.access import Readable
 
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
@@ -336,7 +336,7 @@ def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
 
 
 def _not_plain(view: RunView, name: str) -> str:
-    from hexdag_lab.worker.results import plain
+    from hexdag_lab.serialization import plain
 
     if view.state.nodes[name].result is None:
         return ""

@@ -25,7 +25,7 @@ from hexdag_lab.runtime.journal.file_journal_copy import audit_history
 from hexdag_lab.runtime.journal.hash_chain import packed_head, unpacked_head
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.stores import open_store
-from hexdag_lab.text_files import read_text
+from hexdag_lab.support.text_files import read_text
 
 
 @asynccontextmanager

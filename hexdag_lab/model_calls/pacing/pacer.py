@@ -24,7 +24,7 @@ from hexdag_lab.model_calls.receipts import BYTES_IN_TOKEN, name_for_journal
 from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
-from hexdag_lab.step_tickets import Activity
+from hexdag_lab.support.step_tickets import Activity
 
 from .limits import read_refusal
 from .queue import MAX_SILENCE, QueuedCall, SendQueue

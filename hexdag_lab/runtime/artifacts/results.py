@@ -20,7 +20,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.ports import Pool, Writing
 from hexdag_lab.runtime.thread import submitted
-from hexdag_lab.worker.results.preview import awaited_for
+from hexdag_lab.serialization.preview import awaited_for
 
 from .shipping import Shipping
 

@@ -46,8 +46,8 @@ from hexdag_lab.pickling.ship import (
 )
 from hexdag_lab.ports import Blobs
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.serialization import stored
 from hexdag_lab.worker.agent_node import Given
-from hexdag_lab.worker.results import stored
 
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
 FUNCTIONS = 2000  #: functions whose stored code is remembered

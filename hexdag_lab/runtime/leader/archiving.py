@@ -19,7 +19,7 @@ from hexdag_lab.core.machine.queues.archive import PageEntry, gather_case, page_
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.ports import Blobs
-from hexdag_lab.worker.results import stored, values
+from hexdag_lab.serialization import stored, values
 
 KEEP = 100  #: ended cases that stay whole, because people mostly look at the newest ones
 PAGE = 100  #: cases

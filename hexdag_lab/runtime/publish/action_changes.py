@@ -14,7 +14,7 @@ from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortene
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.action_diff import ActionChange, diff_actions
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
-from hexdag_lab.worker.maps.outcomes import key_text
+from hexdag_lab.serialization.item_keys import key_text
 
 from .item_changes import MAX_LISTED, difference_text
 from .item_frames import frame_of

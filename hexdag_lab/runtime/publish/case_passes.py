@@ -8,8 +8,8 @@ from typing import Any
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import NEW_SCOPE, ScopeRecord
-from hexdag_lab.worker.cases.keys import case_key
-from hexdag_lab.worker.maps.identity import ContentIds
+from hexdag_lab.serialization.case_keys import case_key
+from hexdag_lab.serialization.content_ids import ContentIds
 
 from .latest_passes import LatestPasses, PassEntry, entries_in
 

@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
 from hexdag_lab.core.runs.cases import CaseState
 from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
 from hexdag_lab.core.runs.value import DATA_CODECS, Kept
-from hexdag_lab.worker.cases.keys import case_key
+from hexdag_lab.serialization.case_keys import case_key
 
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of

@@ -22,8 +22,8 @@ from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.worker.context import Note, Notes
-from hexdag_lab.worker.metrics import Metrics
 
 from .node_output import Line, Log
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.field_types import brief
-from hexdag_lab.worker.results.masks import environment_secrets
+from hexdag_lab.serialization.masks import environment_secrets
 
 from .item_frames import MAX_DEPTH, fields_of
 

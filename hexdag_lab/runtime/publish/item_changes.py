@@ -10,9 +10,9 @@ from hexdag_lab.core.base.errors import HexdagError, NotFinished
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortened
 from hexdag_lab.core.runs.run import NodeRecord
-from hexdag_lab.worker.maps.identity import ContentIds
-from hexdag_lab.worker.maps.outcomes import key_text
-from hexdag_lab.worker.results.value_text import value_text
+from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.serialization.value_text import value_text
 
 from .item_cells import shown_text
 from .item_frames import fields_of, frame_of

@@ -18,8 +18,9 @@ from hexdag_lab.core.runs.items import ItemIds, ItemRow, ItemState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.steps import StepPlace
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.maps.outcomes import MAX_LABEL, MAX_TEXT
-from hexdag_lab.worker.results.value_text import is_cut
+from hexdag_lab.serialization.item_keys import MAX_LABEL
+from hexdag_lab.serialization.value_text import is_cut
+from hexdag_lab.worker.maps.outcomes import MAX_TEXT
 
 from .item_frames import import_pandas
 

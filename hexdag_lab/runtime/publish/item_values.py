@@ -14,9 +14,9 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.items import ItemChoice, ItemIds, ItemRow
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.maps.identity import UNSTABLE, ContentIds
+from hexdag_lab.serialization.content_ids import UNSTABLE, ContentIds
+from hexdag_lab.serialization.item_source import ItemSource, source_of
 from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch
-from hexdag_lab.worker.maps.source import ItemSource, source_of
 
 from .item_frames import field_columns, frame_of
 from .item_list import ItemList, ItemReader

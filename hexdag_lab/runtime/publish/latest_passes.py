@@ -19,7 +19,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import NEW_SCOPE, ScopeRecord, StepEntry
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord
-from hexdag_lab.worker.maps.outcomes import key_text
+from hexdag_lab.serialization.item_keys import key_text
 
 from .item_list import ItemReader, ReadBatch
 

@@ -22,8 +22,8 @@ from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.explain.pass_cost import GraphPass, pass_cost
 from hexdag_lab.core.machine.explain.work import version_at_end
 from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.worker.metrics import as_json, as_number
-from hexdag_lab.worker.results.preview import NONE, Preview
+from hexdag_lab.scores.metrics import as_json, as_number
+from hexdag_lab.serialization.preview import NONE, Preview
 
 from .action_changes import ActionChanges, action_changes, actions_frame
 from .item_changes import MAX_LISTED, ItemChanges

@@ -49,8 +49,8 @@ from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.credit import ToolCredit
 from hexdag_lab.core.votes.policies.people import deadline_of
-from hexdag_lab.worker.metrics import Metrics, numbers_from_json
-from hexdag_lab.worker.results.preview import NONE, Preview, preview_of
+from hexdag_lab.scores.metrics import Metrics, numbers_from_json
+from hexdag_lab.serialization.preview import NONE, Preview, preview_of
 
 from .call_list import CallList
 from .case_passes import was_stage

@@ -19,8 +19,9 @@ from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.items import ItemRow
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch, key_text
-from hexdag_lab.worker.maps.source import ItemSource, source_of
+from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.serialization.item_source import ItemSource, source_of
+from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch
 
 from .action_changes import ActionChanges, latest_action_changes
 from .item_cells import ABSENT

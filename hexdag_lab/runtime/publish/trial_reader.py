@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.trials.rewind import RewoundPass
 from hexdag_lab.core.runs.items import NO_ITEMS
 from hexdag_lab.core.runs.model_calls import NO_CALLS
 from hexdag_lab.core.runs.run import NodeRecord
-from hexdag_lab.worker.maps.outcomes import key_text
+from hexdag_lab.serialization.item_keys import key_text
 
 from .item_changes import ItemChanges
 from .item_values import MapValues, has_outcomes, state_in

@@ -7,7 +7,7 @@ from typing import Any
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.runs.action_diff import ActionChange
 from hexdag_lab.runtime.publish.action_changes import ActionChanges, ComparedItem
-from hexdag_lab.worker.maps.outcomes import key_text
+from hexdag_lab.serialization.item_keys import key_text
 
 from .item_data import ChangedAction, ChangedActions
 from .item_fields import cell_text, changed_fields, opened_fields

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.runtime.publish.item_cells import ABSENT
 from hexdag_lab.runtime.publish.item_changes import ItemChanges
-from hexdag_lab.worker.maps.outcomes import key_text
+from hexdag_lab.serialization.item_keys import key_text
 
 from .item_data import ChangedItemRow, ChangedItems, ItemField
 from .item_fields import cell_text, changed_fields, excerpts, field_name

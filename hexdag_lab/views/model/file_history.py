@@ -13,17 +13,17 @@ from hexdag_lab.core.evidence.digits import rounded_as_printed
 from hexdag_lab.core.evidence.file_check import BaseComparison
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.row_text import count_line
-from hexdag_lab.file_changes.history.code import FileCode, is_same_version, settings_texts
-from hexdag_lab.file_changes.history.diffs import cells_of_hers, pair_cells
-from hexdag_lab.file_changes.history.text import (
+from hexdag_lab.judge.file_changes.history.code import FileCode, is_same_version, settings_texts
+from hexdag_lab.judge.file_changes.history.diffs import cells_of_hers, pair_cells
+from hexdag_lab.judge.file_changes.history.text import (
     failed_check_of,
     is_fix,
     outcome_of,
     rows_of_scores,
     scored_on_other_rows,
 )
-from hexdag_lab.file_changes.history.version import FileVersion
-from hexdag_lab.plain_files.reporting.edit_text import EditText
+from hexdag_lab.judge.file_changes.history.version import FileVersion
+from hexdag_lab.judge.plain_files.reporting.edit_text import EditText
 
 from . import wording
 from .evidence import metric_name

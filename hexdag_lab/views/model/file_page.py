@@ -15,14 +15,14 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.file_changes.history.code import FileCode, is_same_version
-from hexdag_lab.file_changes.history.history import FileHistory
-from hexdag_lab.file_changes.history.version import FileVersion
+from hexdag_lab.judge.file_changes.history.code import FileCode, is_same_version
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.version import FileVersion
+from hexdag_lab.judge.plain_files.reporting.edit_text import EditText
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText, spell_advice
+from hexdag_lab.judge.plain_files.source.edits import changed_cells
+from hexdag_lab.judge.plain_files.source.waves.marks import MarkedCells, mark_cells
 from hexdag_lab.lab import Study
-from hexdag_lab.plain_files.reporting.edit_text import EditText
-from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
-from hexdag_lab.plain_files.source.edits import changed_cells
-from hexdag_lab.plain_files.source.waves.marks import MarkedCells, mark_cells
 
 from . import wording
 from .changed_lines import changed_lines

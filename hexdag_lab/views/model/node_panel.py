@@ -20,8 +20,8 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.runtime.publish.node_output import Line
 from hexdag_lab.runtime.publish.replay_notes import end_of_replay
 from hexdag_lab.runtime.publish.run_view import RunView, settings_of
-from hexdag_lab.worker.metrics import numbers_to_json
-from hexdag_lab.worker.results.preview import EXACT
+from hexdag_lab.scores.metrics import numbers_to_json
+from hexdag_lab.serialization.preview import EXACT
 
 from . import run_panel, wording
 from .queue_panel import with_stage_states

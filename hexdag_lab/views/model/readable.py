@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from hexdag_lab.core.base.safe_text import safe
-from hexdag_lab.worker.results.preview import MAX_DOCUMENT, Preview, parts_of
+from hexdag_lab.serialization.preview import MAX_DOCUMENT, Preview, parts_of
 
 MIN_WORDS = 12  #: of a text that is prose without any mark of Markdown
 

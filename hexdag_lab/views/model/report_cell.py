@@ -7,8 +7,8 @@ from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted
-from hexdag_lab.plain_files.reporting.report import Report
-from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
+from hexdag_lab.judge.plain_files.reporting.report import Report
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText, spell_advice
 
 from .changed_lines import MAX_LINES, MAX_LINES_BESIDE_ROWS, changed_lines
 from .evidence import findings_data, metric_name

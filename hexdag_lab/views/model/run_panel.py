@@ -30,7 +30,7 @@ from hexdag_lab.runtime.publish.node_output import Line
 from hexdag_lab.runtime.publish.receipts import VersionScore
 from hexdag_lab.runtime.publish.results_shown import Receipt, told_apart
 from hexdag_lab.runtime.publish.run_view import RunView, settings_of
-from hexdag_lab.worker.metrics import as_json
+from hexdag_lab.scores.metrics import as_json
 
 from . import models, outcomes, wording
 from .calls import money_line

@@ -13,11 +13,11 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.requests import proposals_of
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.lab import Study
 from hexdag_lab.lab.pull.pull import has_version
 from hexdag_lab.lab.pull.region_merge import with_her_edits
 from hexdag_lab.lab.pull.stale_prose import stale_prose
-from hexdag_lab.plain_files.cell_search import Search
 
 from .cell_waves import cell_waves_data
 from .evidence import findings_data, metric_name

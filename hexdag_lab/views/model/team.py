@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from hexdag_lab.built_in_agents.listing import built_in_names
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.evidence.study_note import StudyNote
 from hexdag_lab.core.machine.state import RunState
@@ -12,6 +11,7 @@ from hexdag_lab.core.machine.studies.evolve_studies import study_of
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.machine.studies.team import trust_of
 from hexdag_lab.core.votes.agent import EXECUTOR, Role
+from hexdag_lab.judge.built_in_agents.listing import built_in_names
 
 from .review_data import NoteData
 from .study_data import FlagData, LaneData, TeamData

@@ -13,8 +13,8 @@ from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.core.evidence.text import advice_on_price, condition_of, cost_of_pass, how_chosen, rows_name, score_line
 from hexdag_lab.core.evidence.verdict_rule import verdict_of
 from hexdag_lab.core.runs.metrics import Direction, better
-from hexdag_lab.plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
-from hexdag_lab.plain_files.reporting.report_text import ReportText
+from hexdag_lab.judge.plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText
 
 from .changed_rows import changed_rows
 from .review_data import ChangedLines, IntervalPicture, IntervalRow, ScoreChange, ShownScores, Tone, VerdictCardData

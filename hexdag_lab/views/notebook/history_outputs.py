@@ -13,8 +13,8 @@ from html import escape
 from IPython.display import publish_display_data
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.file_changes.history.history import FileHistory
-from hexdag_lab.plain_files.source.running_cell import RunningCell, running_notebook
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.plain_files.source.running_cell import RunningCell, running_notebook
 from hexdag_lab.views.render.study_cell import HTML, PLAIN
 from hexdag_lab.views.session.file_history import HistoryPart
 

@@ -38,13 +38,13 @@ from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.explain.review import objective_note
 from hexdag_lab.core.proposals.proposal import Proposal, run_of
+from hexdag_lab.judge.plain_files.prompts.kernel_calls import record_calls_of
 from hexdag_lab.lab import Lab, Run
 from hexdag_lab.lab.kernel import in_kernel
 from hexdag_lab.lab.lab import connection_of, open_labs
 from hexdag_lab.lab.question import QuestionHandle
 from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.llm import LLMAgent
-from hexdag_lab.plain_files.prompts.kernel_calls import record_calls_of
 from hexdag_lab.runtime.thread import LoopThread
 from hexdag_lab.views.model.shown_diff import shown
 from hexdag_lab.views.render.pictures import listing

@@ -20,13 +20,13 @@ from hexdag_lab.lab.tracebacks import as_in_jupyter
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.results_shown import missing_metric
 from hexdag_lab.runtime.publish.run_view import Read, RunView
+from hexdag_lab.serialization.preview import Preview
+from hexdag_lab.serialization.preview_html import html_of
 from hexdag_lab.views.model.calls import totals_by_node
 from hexdag_lab.views.model.models import progress_with_calls
 from hexdag_lab.views.model.readable import readable
 from hexdag_lab.views.model.run_panel import AFTER_LOSS
 from hexdag_lab.worker.cell.recording import OutputItem
-from hexdag_lab.worker.results.preview import Preview
-from hexdag_lab.worker.results.preview_html import html_of
 
 MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote

@@ -28,6 +28,7 @@ from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.serialization.preview import Preview, fitted, size_of
 from hexdag_lab.views.model import models, run_panel, tables, wording
 from hexdag_lab.views.model.calls import box_labels, money_line
 from hexdag_lab.views.model.case_table import saved_cases
@@ -40,7 +41,6 @@ from hexdag_lab.views.model.queue_panel import cases_line
 from hexdag_lab.views.model.shown_diff import between
 from hexdag_lab.views.model.spans import spans_of
 from hexdag_lab.views.model.tool_calls import is_about_call
-from hexdag_lab.worker.results.preview import Preview, fitted, size_of
 
 from .module import bundle_text
 from .versions import side_by_side

@@ -10,9 +10,9 @@ from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.evidence.finding import checklist
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.runs.experiment import BASELINE
+from hexdag_lab.judge.plain_files.cell_search import Search
+from hexdag_lab.judge.plain_files.reporting.report import Report
 from hexdag_lab.lab import Study
-from hexdag_lab.plain_files.cell_search import Search
-from hexdag_lab.plain_files.reporting.report import Report
 from hexdag_lab.views.model import wording
 from hexdag_lab.views.model.evidence import metric_name
 from hexdag_lab.views.model.figures import score_column

@@ -12,10 +12,10 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.word_diff import Stretch, excerpt
 from hexdag_lab.core.evidence.digits import rounded_as_printed
 from hexdag_lab.core.evidence.finding import MARKS
-from hexdag_lab.plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
-from hexdag_lab.plain_files.reporting.first_answer import FirstAnswer
-from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
-from hexdag_lab.plain_files.source.waves.marks import MarkedCells
+from hexdag_lab.judge.plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
+from hexdag_lab.judge.plain_files.reporting.first_answer import FirstAnswer
+from hexdag_lab.judge.plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
+from hexdag_lab.judge.plain_files.source.waves.marks import MarkedCells
 from hexdag_lab.views.model.review_data import ChangedLines
 from hexdag_lab.views.model.verdict_card import interval_picture
 

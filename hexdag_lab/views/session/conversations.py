@@ -18,12 +18,12 @@ from hexdag_lab.runtime.publish.conversations.rewinds import Parting, parting_of
 from hexdag_lab.runtime.publish.item_values import state_in
 from hexdag_lab.runtime.publish.node_output import ANSWER
 from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.views.model.conversation import ConversationPage
 from hexdag_lab.views.model.conversation_data import ConversationAsked, ConversationData, RewindData, TurnData
 from hexdag_lab.views.model.messages import ConversationMessage, ConversationRequest, DecidedCallsRequest, ToPage
 from hexdag_lab.views.model.tool_calls import decided_calls
 from hexdag_lab.views.model.wording import NOT_SIGNED_IN
-from hexdag_lab.worker.maps.outcomes import key_text
 
 from .call_lists import is_withheld
 from .compared_case import compare_case

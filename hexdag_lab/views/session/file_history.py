@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, cast
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.views.model.messages import HistoryRequest, ShownParts, ToPage, ToServer
 
 from .followed_file import FollowedFile

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
-from hexdag_lab.file_changes.histories import file_histories
+from hexdag_lab.judge.file_changes.histories import file_histories
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.run_index import RunRow

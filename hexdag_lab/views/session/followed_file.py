@@ -12,12 +12,12 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.studies.file_plan import FilePlan
-from hexdag_lab.file_changes.history.code import FileCode
-from hexdag_lab.file_changes.history.history import FileHistory
-from hexdag_lab.file_changes.history.reading import read_code
-from hexdag_lab.plain_files.source.cell_names import prompts_of
-from hexdag_lab.plain_files.source.waves.marks import MarkedCells
-from hexdag_lab.plain_files.source.waves.progress import running_position
+from hexdag_lab.judge.file_changes.history.code import FileCode
+from hexdag_lab.judge.file_changes.history.history import FileHistory
+from hexdag_lab.judge.file_changes.history.reading import read_code
+from hexdag_lab.judge.plain_files.source.cell_names import prompts_of
+from hexdag_lab.judge.plain_files.source.waves.marks import MarkedCells
+from hexdag_lab.judge.plain_files.source.waves.progress import running_position
 from hexdag_lab.views.model.cell_waves import cell_waves_data
 from hexdag_lab.views.model.file_data import CheckAnswer, FileHistoryData, FileVersionRow, FileWavesData, RestoredData
 from hexdag_lab.views.model.file_history import code_diff, version_rows

@@ -10,7 +10,7 @@ from typing import cast
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
 from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.studies.terms import parent_of
-from hexdag_lab.file_changes.history.answers import answers_for
+from hexdag_lab.judge.file_changes.history.answers import answers_for
 from hexdag_lab.lab import Run
 from hexdag_lab.lab.lab import connection_of, study_ids
 from hexdag_lab.lab.run_index import RunRow

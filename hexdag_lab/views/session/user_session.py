@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from hexdag_lab.built_in_agents.listing import built_in_agent, built_in_names
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -24,6 +23,7 @@ from hexdag_lab.core.replica.conflicts import Resolution
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.core.votes.ballot import Choice, choice_of
+from hexdag_lab.judge.built_in_agents.listing import built_in_agent, built_in_names
 from hexdag_lab.lab import Lab, Run, SharedDraft, Study
 from hexdag_lab.lab.proposal import Voted
 from hexdag_lab.lab.queue import Queue

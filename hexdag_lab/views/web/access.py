@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.text_files import read_text
+from hexdag_lab.support.text_files import read_text
 from hexdag_lab.views.session.user_session import Identity
 
 GUEST = "guest"  #: Panel's user name for a session without a login

@@ -14,11 +14,11 @@ from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.serialization import values
+from hexdag_lab.support.open_figures import close
+from hexdag_lab.support.stopped import Stopped
 from hexdag_lab.worker.context import Note, Say
-from hexdag_lab.worker.process.open_figures import close
 from hexdag_lab.worker.process.stdout_capture import Printed, Tee
-from hexdag_lab.worker.process.timeout import Stopped
-from hexdag_lab.worker.results import values
 
 from . import figures
 from .recording import Recording, current

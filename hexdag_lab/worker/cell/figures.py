@@ -8,8 +8,8 @@ from types import ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from hexdag_lab.import_hooks import on_import
-from hexdag_lab.worker.process.open_figures import close, managers
+from hexdag_lab.support.import_hooks import on_import
+from hexdag_lab.support.open_figures import close, managers
 
 from .recording import Recording, current
 

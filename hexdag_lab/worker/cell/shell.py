@@ -21,9 +21,9 @@ from IPython.core.interactiveshell import InteractiveShell
 from IPython.lib.pretty import pretty
 from traitlets.config import Config
 
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
+from hexdag_lab.support.stopped import Stopped
 from hexdag_lab.worker.failures import message_of
-from hexdag_lab.worker.process.timeout import Stopped
 
 from . import figures
 from .recording import Recording, current

@@ -25,11 +25,14 @@ from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.recorder import detached
 from hexdag_lab.pickling.ship import Loaded
+from hexdag_lab.serialization import stored, values
+from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.serialization.item_source import source_of
 from hexdag_lab.worker.calls import named_arguments
 from hexdag_lab.worker.context import RunContext, Say
 from hexdag_lab.worker.failures import ItemsFailed, failure_of
 from hexdag_lab.worker.files.audit_hook import Accesses
-from hexdag_lab.worker.results import stored, values
 from hexdag_lab.worker.safepoint import Displaced, SafePoints
 from hexdag_lab.worker.services import Services
 from hexdag_lab.worker.steps.scope import StepScope, current_scope
@@ -37,24 +40,12 @@ from hexdag_lab.worker.steps.scope import StepScope, current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .cpu_watch import CpuWatch
 from .former_rows import former_contents
-from .identity import ContentIds
 from .naming import Renames, earlier_contents, find_gone, find_renames, name_items
 from .old_records import OldRecords
-from .outcomes import (
-    EndedItems,
-    ItemOutcome,
-    MapItem,
-    decode_batch,
-    encode_batch,
-    failed_item,
-    failure_of_map,
-    key_text,
-    row_of,
-)
+from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
 from .places import ItemPlaces
 from .plan import read_plan
 from .progress import ItemProgress, Pending
-from .source import source_of
 from .threads import Threads
 
 ASYNC_AT_ONCE, OTHERS_AT_ONCE = 16, 4  #: items, without `concurrency`

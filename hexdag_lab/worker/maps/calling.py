@@ -18,7 +18,9 @@ from hexdag_lab.core.runs.budget import OVER_BUDGET
 from hexdag_lab.core.runs.items import Each
 from hexdag_lab.core.runs.run import Failure, is_final
 from hexdag_lab.pickling.ship import Loaded, is_async
-from hexdag_lab.step_tickets import Activity
+from hexdag_lab.serialization.content_ids import UNSTABLE
+from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.support.step_tickets import Activity
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.calls import call_callback, named_arguments, validated_input, validated_output, with_positional
 from hexdag_lab.worker.context import RunContext
@@ -29,8 +31,7 @@ from hexdag_lab.worker.services import Services
 from hexdag_lab.worker.steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
 from hexdag_lab.worker.steps.scope import StepScope
 
-from .identity import UNSTABLE
-from .outcomes import ItemOutcome, MapItem, key_text
+from .outcomes import ItemOutcome, MapItem
 from .shared_objects import SharedObjects
 from .threads import Threads
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.items import ItemIds, ItemRow
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.results import stored
+from hexdag_lab.serialization import stored
 
 
 def read_rows(batches: Iterable[Kept], fetch: stored.ReadBlob) -> Iterator[tuple[ItemRow, ItemIds | None]]:

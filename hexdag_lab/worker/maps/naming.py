@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.field_types import builtin
 from hexdag_lab.core.runs.steps import EarlierSteps, is_keyed_scope
+from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.item_source import ItemSource
 
-from .identity import ContentIds
 from .outcomes import MapItem, scope_of_outcome
-from .source import ItemSource
 
 
 class Renames(NamedTuple):

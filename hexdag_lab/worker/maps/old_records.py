@@ -6,10 +6,11 @@ from collections import Counter
 from collections.abc import Mapping
 
 from hexdag_lab.core.runs.items import Each
-from hexdag_lab.worker.results import stored
+from hexdag_lab.serialization import stored
+from hexdag_lab.serialization.item_keys import key_text
 
 from .former_rows import read_rows
-from .outcomes import ItemOutcome, MapItem, key_text
+from .outcomes import ItemOutcome, MapItem
 
 
 class OldRecords:

@@ -8,16 +8,16 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.core.base.field_types import brief, builtin, encodable
+from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.item_keys import MAX_LABEL, key_text, plain_key
+from hexdag_lab.serialization.value_text import value_text
 from hexdag_lab.worker.failures import failure_of
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.value_text import unmasked_text, value_text
 
-MAX_LABEL = 120  #: characters that screens show of an item
 MAX_TEXT = 300  #: characters of its result, or of its error in the journal
 MAX_NAMED = 5  #: failed items that the node's error names
 
@@ -121,22 +121,7 @@ def failed_item(item: MapItem, outcome: ItemOutcome) -> FailedItem:
     failure = outcome.failure
     assert failure is not None
     denial = AccessFailure(failure.kind, failure.message, failure.types) if outcome.is_denied else None
-    return FailedItem(_plain_key(item.key), shortened(str(failure), MAX_TEXT), denial)
-
-
-def _plain_key(key: Any) -> Any:
-    """Return a key as the journal can hold it: a date or an object becomes text."""
-    if type(key) is tuple:
-        return tuple(map(_plain_key, key))
-    key = builtin(key)
-    if key is None or type(key) in (bool, float) or (type(key) is int and key.bit_length() < 64):
-        return key
-    return encodable(str(key))
-
-
-def key_text(key: Any) -> str:
-    """Return a key as screens show it. They find the calls of an item by this text."""
-    return unmasked_text(_plain_key(key), MAX_LABEL)
+    return FailedItem(plain_key(item.key), shortened(str(failure), MAX_TEXT), denial)
 
 
 def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRow:
@@ -156,7 +141,7 @@ def failure_of_map(items: Sequence[MapItem], ended: EndedItems) -> Failure | Non
     failures = {position: outcome.failure for position, outcome in ended.items() if outcome.state == "failed"}
     if not failures:
         return None
-    names = [brief(_plain_key(items[position].key)) for position in sorted(failures)]
+    names = [brief(plain_key(items[position].key)) for position in sorted(failures)]
     first = failures[min(failures)]
     assert first is not None
     text = f"item {names[0]} failed"

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from hexdag_lab.core.runs.shards import MAX_ASKING
-from hexdag_lab.step_tickets import Activity, WaitReason
+from hexdag_lab.support.step_tickets import Activity, WaitReason
 
 STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
 

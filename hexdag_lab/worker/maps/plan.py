@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.runs.items import Each
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.results import stored, values
+from hexdag_lab.serialization import stored, values
 
 
 class MapPlan(NamedTuple):

@@ -18,8 +18,8 @@ from queue import Empty
 from types import ModuleType
 from typing import Any, TypeVar
 
-from hexdag_lab.import_hooks import on_import
 from hexdag_lab.model_calls.recorder import current_recorder, detached
+from hexdag_lab.support.import_hooks import on_import
 
 T = TypeVar("T")
 

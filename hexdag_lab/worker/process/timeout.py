@@ -21,6 +21,8 @@ from itertools import takewhile
 from types import FrameType
 from typing import Any
 
+from hexdag_lab.support.stopped import Stopped
+
 from .awaiting import Awaiting, is_nesting
 from .shared_loop import LoopCall, NotBegun
 from .stacks import frames_of, is_cleaning_up, is_importing
@@ -33,10 +35,6 @@ MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.01, 0.2  #: seconds between two looks w
 #: Modules whose state other attempts share, so that they must not be interrupted halfway.
 _SHARED_MODULES = ("hexdag_lab.runtime.", "hexdag_lab.worker.dask.", "hexdag_lab.worker.context", "logging")
 _LOOP_MODULES = ("asyncio.", LoopCall.__module__)
-
-
-class Stopped(BaseException):
-    """Raised in a call that is to end. A BaseException, so that `except Exception` does not catch it."""
 
 
 class RunningCall:

@@ -8,8 +8,9 @@ from contextlib import contextmanager
 from typing import Protocol
 
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.support.stopped import Stopped
 
-from .timeout import GRACE, Stopped
+from .timeout import GRACE
 
 
 class Stoppable(Protocol):

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.step_tickets import Activity, WaitReason
+from hexdag_lab.support.step_tickets import Activity, WaitReason
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.safepoint import Displaced
 from hexdag_lab.worker.steps.scope import AttemptSteps, Suspend

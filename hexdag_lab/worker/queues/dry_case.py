@@ -24,9 +24,9 @@ from hexdag_lab.core.runs.ratings import Rating
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.value import DATA_CODECS, Kept
 from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.serialization import stored, values
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
-from hexdag_lab.worker.results import stored, values
 from hexdag_lab.worker.services import Services
 from hexdag_lab.worker.steps.stand_ins import GIVE_STAND_IN
 

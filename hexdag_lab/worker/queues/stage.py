@@ -19,6 +19,8 @@ from hexdag_lab.core.runs.attempt import StageTask
 from hexdag_lab.core.runs.cases import StageResult
 from hexdag_lab.core.runs.run import Failure, is_final, retry_delay
 from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.serialization import stored, values
+from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.calls import call_condition_of_map, named_arguments
 from hexdag_lab.worker.context import Note, RunContext, Say, Skip
@@ -26,12 +28,10 @@ from hexdag_lab.worker.execute import load_code, prepare_code, read_arguments
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.files.audit_hook import Accesses
 from hexdag_lab.worker.maps.calling import ItemCaller, WaitClock, item_parameter, runs_on_loop
-from hexdag_lab.worker.maps.identity import ContentIds
 from hexdag_lab.worker.maps.outcomes import ItemOutcome, MapItem
 from hexdag_lab.worker.maps.threads import Threads
 from hexdag_lab.worker.process.stdout_capture import Output, printing
 from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
-from hexdag_lab.worker.results import stored, values
 from hexdag_lab.worker.services import Services
 from hexdag_lab.worker.steps.scope import InputIds, StepScope
 

@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.cases import CaseLeases, StageEnd, WalkerReport
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.shards import MAX_ASKING, ItemLease
 from hexdag_lab.core.runs.steps import Wake
-from hexdag_lab.step_tickets import Activity, WaitReason
+from hexdag_lab.support.step_tickets import Activity, WaitReason
 from hexdag_lab.worker.context import Say
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time
 from hexdag_lab.worker.failures import failure_of

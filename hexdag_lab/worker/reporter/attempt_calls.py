@@ -43,7 +43,6 @@ from hexdag_lab.core.runs.model_calls import (
 from hexdag_lab.core.runs.shards import ItemLease
 from hexdag_lab.core.runs.steps import NO_STEPS, StepPlace
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.interpreter_settings import garbage
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
 from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
@@ -52,7 +51,8 @@ from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse,
 from hexdag_lab.model_calls.request import ModelRequest, schema_order
 from hexdag_lab.model_calls.response import ResponseReader
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter
-from hexdag_lab.step_tickets import Activity, Decision, StepTicket, Ticket
+from hexdag_lab.support.interpreter_settings import garbage
+from hexdag_lab.support.step_tickets import Activity, Decision, StepTicket, Ticket
 
 from .gathering import LINGER, MAX_LINGER, TOOL_CROWD, let_news_gather
 from .waits import AttemptWaits, StepNews, ToolEnded

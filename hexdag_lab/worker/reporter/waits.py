@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple, Protocol
 
 from hexdag_lab.core.runs.steps import NO_STEPS, StepEnd, StepGrant, StepOutcome, StepPlace, StepReport, Wake
-from hexdag_lab.step_tickets import Activity, StepTicket, Ticket, WaitReason
+from hexdag_lab.support.step_tickets import Activity, StepTicket, Ticket, WaitReason
 
 REMIND_INTERVAL = 5.0  #: seconds between two questions whether a `Wake` was lost
 QUIET_SECONDS = 0.3  #: without a new step, after which the tasks of a scope are taken to have repeated all they will

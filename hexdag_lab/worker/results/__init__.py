@@ -1,1 +1,1 @@
-"""Results of nodes as values, bytes and blobs."""
+"""The results that a worker keeps in its memory. `hexdag_lab.serialization` encodes and stores them."""

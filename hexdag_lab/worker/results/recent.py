@@ -13,9 +13,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.process.system_memory import Memory, control_groups
-
-from .original import Original
 
 SHARE = 1 / 8  #: of a worker's memory that they may take
 RESERVE = 1 / 4  #: of the machine's memory; if less is free, they are dropped

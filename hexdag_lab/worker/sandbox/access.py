@@ -16,7 +16,7 @@ from itertools import islice
 from pathlib import Path
 
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.new_interpreter import PACKAGE, is_installation
+from hexdag_lab.support.new_interpreter import PACKAGE, is_installation
 from hexdag_lab.worker.files.stamps import is_below
 
 from .landlock import LIST, READ, WRITE, WRITE_FILES, PathRule

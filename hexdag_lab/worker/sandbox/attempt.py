@@ -32,17 +32,17 @@ from hexdag_lab.core.runs.steps import EarlierSteps
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY, Broker
+from hexdag_lab.scores.comparison import Values, compared
+from hexdag_lab.scores.measure import measured, with_reported
+from hexdag_lab.scores.row_gains import allow_for_failures, with_gains
+from hexdag_lab.serialization import plain, stored, values
+from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.context import CodeBlob, Say
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
 from hexdag_lab.worker.failures import MAX_MESSAGE, failure_of
 from hexdag_lab.worker.files.stamps import working_directory
 from hexdag_lab.worker.node_calls import calls_of
 from hexdag_lab.worker.process.thread_limits import ALL
-from hexdag_lab.worker.results import plain, stored, values
-from hexdag_lab.worker.results.original import Original
-from hexdag_lab.worker.scores.comparison import Values, compared
-from hexdag_lab.worker.scores.measure import measured, with_reported
-from hexdag_lab.worker.scores.row_gains import allow_for_failures, with_gains
 from hexdag_lab.worker.surroundings import assigned, settings
 
 from .access import LAB_FOLDER, Readable, absolute

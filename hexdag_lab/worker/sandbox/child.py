@@ -36,17 +36,17 @@ from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.broker.client import BrokerClient
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
 from hexdag_lab.model_calls.recorder import follow_threads
-from hexdag_lab.new_interpreter import PACKAGE
 from hexdag_lab.pickling import clients
 from hexdag_lab.pickling.ship import Loaded, RunCode, run_code, source_in
+from hexdag_lab.scores.fingerprint import fingerprint_of
+from hexdag_lab.scores.measure import numbers_of
+from hexdag_lab.serialization import plain, preview, values
+from hexdag_lab.serialization.original import Handle
+from hexdag_lab.support.new_interpreter import PACKAGE
 from hexdag_lab.worker.execute import Services, execute
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.process.import_clock import install_clock
 from hexdag_lab.worker.process.thread_limits import ALL, ThreadLimits
-from hexdag_lab.worker.results import plain, preview, values
-from hexdag_lab.worker.results.original import Handle
-from hexdag_lab.worker.scores.fingerprint import fingerprint_of
-from hexdag_lab.worker.scores.measure import numbers_of
 from hexdag_lab.worker.steps.tool import only_runs_nodes
 from hexdag_lab.worker.surroundings.applied import AppliedSettings
 from hexdag_lab.worker.surroundings.settings import WorkerSettings

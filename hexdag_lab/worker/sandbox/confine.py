@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable
 from functools import cache
 
-from hexdag_lab.new_interpreter import PACKAGE, command
+from hexdag_lab.support.new_interpreter import PACKAGE, command
 
 from . import landlock, seccomp
 from .landlock import PathRule

@@ -9,8 +9,8 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, TypeAdapter
 
 from hexdag_lab.core.base.field_types import Direction
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.serialization.preview import DEPTH, PENDING_TEXT, Preview
 from hexdag_lab.worker.process.stdout_capture import EDGE
-from hexdag_lab.worker.results.preview import DEPTH, PENDING_TEXT, Preview
 
 MOST_PREVIEW, MOST_OUTPUT = 1_500_000, 12_000_000  #: bytes that are parsed
 MOST_TEXT, MOST_PICTURES = 3 * EDGE, 1_000_000  #: characters of an output that are kept

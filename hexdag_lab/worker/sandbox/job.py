@@ -12,9 +12,9 @@ from typing import NamedTuple
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.settings import AssignedSetting
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.worker.results import stored
-from hexdag_lab.worker.results.memory import Sealed, sealed_in
-from hexdag_lab.worker.results.original import Original
+from hexdag_lab.serialization import stored
+from hexdag_lab.serialization.memory import Sealed, sealed_in
+from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.results.recent import Recent
 
 from .access import Readable

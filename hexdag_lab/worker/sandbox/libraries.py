@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any
 
 from hexdag_lab.core.base.speedups import in_bulk
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
 

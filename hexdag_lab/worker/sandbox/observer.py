@@ -22,7 +22,7 @@ from types import FrameType
 from typing import Any, Literal
 
 from hexdag_lab.core.dag.code.own_code import is_library_file
-from hexdag_lab.new_interpreter import PACKAGE
+from hexdag_lab.support.new_interpreter import PACKAGE
 from hexdag_lab.worker.files.audit_hook import package_of_frame
 from hexdag_lab.worker.files.stamps import is_below, is_ignored
 

@@ -22,7 +22,7 @@ from hexdag_lab.core.runs.early_stop import StopCause
 from hexdag_lab.core.runs.files import StampKind
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import GB, Sandbox
-from hexdag_lab.new_interpreter import PACKAGE
+from hexdag_lab.support.new_interpreter import PACKAGE
 from hexdag_lab.worker.failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
 
 from . import limits

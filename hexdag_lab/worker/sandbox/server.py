@@ -21,7 +21,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from hexdag_lab.new_interpreter import command
+from hexdag_lab.support.new_interpreter import command
 
 from . import child, libraries, private_folders, seccomp
 from .job import REQUESTS

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.new_interpreter import command
+from hexdag_lab.support.new_interpreter import command
 
 REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
 DESCRIPTORS = 5  #: of a request: to the server, to the child, the child's stdout and stderr, and its door to the broker

@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.dry_run import DryRun
-from hexdag_lab.import_hooks import on_import
+from hexdag_lab.support.import_hooks import on_import
 
 from .dry_listing import CHILD_FILE, file_for_child
 from .dry_requests import guard_requests, has_served_real_run

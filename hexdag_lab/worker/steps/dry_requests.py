@@ -15,10 +15,10 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from hexdag_lab.core.base.errors import NotAllowed
-from hexdag_lab.import_hooks import on_import
 from hexdag_lab.model_calls.formats import format_of
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.stacks.requests import as_bytes, buffer_request
+from hexdag_lab.support.import_hooks import on_import
 
 from .bound_call import BoundCall
 from .dry_listing import HeldCall, dry_scope, is_dry_child, list_call, parent_allows, tell_parent

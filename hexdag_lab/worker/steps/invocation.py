@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.steps import StepGrant, StepKind, StepOutcome, StepPla
 from hexdag_lab.model_calls.exchange import wait, wait_async
 from hexdag_lab.model_calls.recorder import in_scope
 from hexdag_lab.pickling.pickler import made_of
-from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.support.step_tickets import StepTicket
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 from hexdag_lab.worker.reporter.waits import ToolEnded
 

@@ -12,10 +12,10 @@ from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.core.runs.value import DATA_CODECS, Kept
 from hexdag_lab.model_calls.exchange import is_unreachable
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.value_text import value_text
 from hexdag_lab.worker.error_secrets import secrets_near
 from hexdag_lab.worker.failures import failure_of
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.value_text import value_text
 
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 from hexdag_lab.core.base.errors import NoRetry
 from hexdag_lab.model_calls.exchange import wait
-from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.support.step_tickets import StepTicket
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
 from .scope import StepScope, Suspend

@@ -10,7 +10,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.base.secrets import secrets_among
 from hexdag_lab.core.runs.steps import StepKind, StepOutcome
-from hexdag_lab.step_tickets import StepTicket
+from hexdag_lab.support.step_tickets import StepTicket
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
 from .arguments import text_of

@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.recorder import Recorder, current_steps, in_scope
 from hexdag_lab.pickling.pickler import Classes
-from hexdag_lab.step_tickets import Decision, StepTicket, new_id
+from hexdag_lab.support.step_tickets import Decision, StepTicket, new_id
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from hexdag_lab.worker.reporter.waits import Abandoned

@@ -9,9 +9,9 @@ from functools import cache, wraps
 from typing import Any
 from urllib.parse import urlsplit
 
-from hexdag_lab.import_hooks import on_import
 from hexdag_lab.model_calls.exchange import is_unreachable
 from hexdag_lab.model_calls.recorder import current_steps
+from hexdag_lab.support.import_hooks import on_import
 
 READING_METHODS = ("GET", "HEAD", "OPTIONS", "CONNECT")
 MAIL = "DATA"  #: stands as the method of a mail

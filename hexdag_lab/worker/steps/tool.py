@@ -14,10 +14,10 @@ from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 from hexdag_lab.core.base.errors import NotAllowed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.dag.followers import followers
-from hexdag_lab.new_interpreter import INSIDE
 from hexdag_lab.pickling.clients import is_building
 from hexdag_lab.pickling.patched_tools import note_marked
 from hexdag_lab.pickling.ship import is_async
+from hexdag_lab.support.new_interpreter import INSIDE
 
 from .bound_call import SELF, TOOL_NAME, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .dry_guards import dry_attempts, install_guards, is_loading_dry_run

@@ -15,7 +15,6 @@ from typing import NamedTuple
 
 from hexdag_lab.core.runs.settings import AssignedSetting
 from hexdag_lab.core.runs.surroundings import RunNotice, lost_settings
-from hexdag_lab.import_hooks import after_imports
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.sent_modules import SentModules
 from hexdag_lab.pickling.settings import module_state
@@ -23,6 +22,7 @@ from hexdag_lab.pickling.settings.call_state import snapshot_attributes, snapsho
 from hexdag_lab.pickling.settings.effects import CALLED, COMPUTED
 from hexdag_lab.pickling.settings.values import CONTAINERS, MISSING, attributes_of, backing_field, read, write
 from hexdag_lab.pickling.ship import unpack
+from hexdag_lab.support.import_hooks import after_imports
 from hexdag_lab.worker import model_settings
 
 from .notices import warn_user

@@ -17,7 +17,7 @@ from typing import Any, Protocol
 
 import cloudpickle
 
-from hexdag_lab.import_hooks import after_import
+from hexdag_lab.support.import_hooks import after_import
 from hexdag_lab.worker import model_settings
 
 BACKEND = "agg"  #: of matplotlib on a worker, because a GUI needs the main thread

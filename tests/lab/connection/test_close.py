@@ -18,7 +18,7 @@ from hexdag_lab.lab.connection.registry import Announcement
 from hexdag_lab.lab.connection.service import Service
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.pools import inline
-from hexdag_lab.worker.results.values import INLINE
+from hexdag_lab.serialization.values import INLINE
 from tests.runtime.kit import until
 
 PATIENCE = 30  #: seconds

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from hexdag_lab.core.dag.cells import CELLS
+from hexdag_lab.judge.plain_files.source import running_cell
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.source.running_cell import RunningCell, wait_until_saved
 from hexdag_lab.lab.pull.pull import write_version
-from hexdag_lab.plain_files.source import running_cell
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.source.running_cell import RunningCell, wait_until_saved
-from tests.plain_files.samples import notebook_text
+from tests.judge.plain_files.samples import notebook_text
 
 OLD = "%matplotlib inline\nmodel = Ridge(alpha=9)"
 NEW = "%matplotlib inline\nfrom sklearn.svm import SVR\nmodel = SVR()"

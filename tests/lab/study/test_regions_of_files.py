@@ -23,17 +23,17 @@ from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.core.runs.files import Files, Site
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
 from hexdag_lab.core.studies.plan_parts import CodeContext, FirstRunFacts, ModelFacts
+from hexdag_lab.judge.plain_files.cell_search import Search
+from hexdag_lab.judge.plain_files.source.reading import file_request
+from hexdag_lab.judge.plain_files.source.request import with_options
+from hexdag_lab.judge.plain_files.study.earlier_studies import outdated_by, take_over_from_last, unfinished_study
+from hexdag_lab.judge.plain_files.study.opening import open_file_study
+from hexdag_lab.judge.plain_files.study.options import StudyOptions
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
 from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.lab.study.experimenters import agents_held_back
-from hexdag_lab.plain_files.cell_search import Search
-from hexdag_lab.plain_files.source.reading import file_request
-from hexdag_lab.plain_files.source.request import with_options
-from hexdag_lab.plain_files.study.earlier_studies import outdated_by, take_over_from_last, unfinished_study
-from hexdag_lab.plain_files.study.opening import open_file_study
-from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.views.model.evidence import evidence_data
 from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.render.file_report import file_report

@@ -14,7 +14,7 @@ import hexdag_lab.lab
 CODE = """
 import sys
 from hexdag_lab.lab.study.step_writer import own_agents
-print("hexdag_lab.built_in_agents" in sys.modules, *(kind.name for kind in own_agents.kinds()))
+print("hexdag_lab.judge.built_in_agents" in sys.modules, *(kind.name for kind in own_agents.kinds()))
 """
 
 

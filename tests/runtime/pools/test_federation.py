@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.runtime.pools.regions import federation, region_pool
 from hexdag_lab.runtime.pools.regions.federation import Federation
-from hexdag_lab.worker.results.values import decode, encode, in_pool
+from hexdag_lab.serialization.values import decode, encode, in_pool
 
 EU, US = frozenset({"region:eu"}), frozenset({"region:us"})
 

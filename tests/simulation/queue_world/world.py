@@ -18,12 +18,12 @@ from hexdag_lab.core.machine.queues.archive import settled_cases
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.serialization.values import encode
 from hexdag_lab.testing.actors import Actors
 from hexdag_lab.testing.audit import differences
 from hexdag_lab.testing.crowd import OWNER
 from hexdag_lab.testing.desk.people import DeskPeople
 from hexdag_lab.testing.world import RUN, World
-from hexdag_lab.worker.results.values import encode
 from tests.simulation.queue_world.law import QueueLaw, require
 from tests.simulation.queue_world.pool import QueuePool
 

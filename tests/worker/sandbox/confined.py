@@ -21,11 +21,11 @@ from hexdag_lab.core.runs.sandbox import Confined
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.pickling.ship import pack
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.stored import read
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.execute import Services
 from hexdag_lab.worker.process.thread_limits import ThreadLimits
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.stored import read
 from hexdag_lab.worker.sandbox.attempt import execute_confined
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.worker.attempts import Blobs

@@ -19,9 +19,9 @@ from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
+from hexdag_lab.serialization import values
+from hexdag_lab.serialization.stored import carried
 from hexdag_lab.worker.context import CodeBlob
-from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.stored import carried
 from hexdag_lab.worker.surroundings.process import here
 from tests.worker.sandbox.confined import MARKS, is_gone, task_of
 

@@ -13,7 +13,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base import serial
-from hexdag_lab.worker.results.preview import PENDING_TEXT, Preview, preview_of
+from hexdag_lab.serialization.preview import PENDING_TEXT, Preview, preview_of
 from hexdag_lab.worker.sandbox.displays import checked_output, checked_preview
 
 

@@ -16,8 +16,8 @@ import sklearn
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.files import NO_FILES
+from hexdag_lab.serialization import plain
 from hexdag_lab.worker.failures import with_sources
-from hexdag_lab.worker.results import plain
 from hexdag_lab.worker.sandbox.child import CHANNEL
 from hexdag_lab.worker.sandbox.job import SIZES
 from hexdag_lab.worker.sandbox.libraries import well_known

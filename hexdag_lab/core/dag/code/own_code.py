@@ -10,7 +10,8 @@ import json
 import sys
 
 THIS = __name__.partition(".")[0]
-FILE_NODES = f"{THIS}.plain_files."  #: begins the modules of the nodes that run the cells of a notebook or script
+#: begins the modules of the nodes that run the cells of a notebook or script
+FILE_NODES = f"{THIS}.judge.plain_files."
 _SEPARATOR = "\\" if sys.platform == "win32" else "/"
 _STANDARD_LIBRARY = json.__path__[0].rpartition(_SEPARATOR)[0]  # sysconfig would read files to tell
 _FOLDERS = (_STANDARD_LIBRARY, *sys.modules[THIS].__path__)

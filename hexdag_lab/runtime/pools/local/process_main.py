@@ -30,8 +30,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from hexdag_lab.interpreter_settings import garbage
 from hexdag_lab.runtime.temporary_folders import remove_folder
+from hexdag_lab.support.interpreter_settings import garbage
 
 PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 

@@ -56,7 +56,7 @@ from hexdag_lab.ports import (
     writes_results,
 )
 from hexdag_lab.runtime.thread import cancelled
-from hexdag_lab.worker.results import stored, values
+from hexdag_lab.serialization import stored, values
 
 from .region_pool import RegionPool, opened
 

@@ -1,0 +1,234 @@
+"""Runs her unchanged code as an experiment will, learns which failures do not matter, and explains the others."""
+
+from __future__ import annotations
+
+import ast
+import re
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.dag.code.secrets import masked_code
+from hexdag_lab.core.runs.sandbox import Denial, describe_denials, fix_for_denials
+from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, determines
+from hexdag_lab.judge.plain_files.rows.tables import column_names, tables_in
+from hexdag_lab.judge.plain_files.rows.time_order import InTime
+from hexdag_lab.judge.plain_files.running.confinement.isolation import Isolation
+from hexdag_lab.judge.plain_files.running.execution.running import Leniency
+from hexdag_lab.judge.plain_files.running.first_run.first_record import FirstRun
+from hexdag_lab.judge.plain_files.running.first_run.plain_run import error_text
+from hexdag_lab.judge.plain_files.running.replay.lags import LagPatch
+from hexdag_lab.judge.plain_files.running.replay.program import DealtFit, FileProgram, SideStatement, Start
+from hexdag_lab.judge.plain_files.running.replay.replay import Predicted, ProgramReplay
+from hexdag_lab.judge.plain_files.running.tracing.following import her_variables
+from hexdag_lab.judge.plain_files.source.cells import CellStatement
+from hexdag_lab.worker.failures import message_of
+
+from .openings import LabelOpening
+
+_ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)
+Variables = dict[tuple[str, str], Any]
+
+
+class BaselineFailure(NamedTuple):
+    """A statement that has failed in a later run, and what the sandbox had denied it."""
+
+    statement: CellStatement
+    error: BaseException
+    denials: tuple[Denial, ...]
+
+    @property
+    def needs_network(self) -> bool:
+        """Whether it was denied the network."""
+        return any(denial.kind == "network" for denial in self.denials)
+
+
+class BaselineRun(ProgramReplay):
+    """A run of her unchanged code. It goes on after a failure above the model, since its predictions are checked.
+
+    Attributes:
+        failures: The statements that have failed.
+        causes: Those of them that are no plots and save no files.
+        variables: What her code has at the score, until the next run begins.
+        packages: The modules of their classes.
+        column_names: The columns of their tables.
+        seconds: How long it took down to the split, and from there on.
+    """
+
+    def __init__(self, baseline: Baseline, start: Start, fit: DealtFit) -> None:
+        super().__init__(baseline.program, baseline.program.edit({}, {}), start, fit, baseline.root)
+        self.failures: list[BaselineFailure] = []
+        self.causes: list[BaselineFailure] = []
+        self.variables: Variables = {}
+        self.packages: set[str] = set()
+        self.column_names: set[str] = set()
+        self.seconds = (0.0, 0.0)
+        self.at_split: Callable[[Variables], None] = lambda variables: None
+        self._baseline = baseline
+        self._first = baseline.first
+        self._isolation = baseline.isolation
+        self._leniency = Leniency()
+
+    def run(self) -> None:
+        """Run, and raise nothing."""
+        self._baseline.release_last_run()
+        self._baseline.last_run = self
+        began = time.perf_counter()
+        try:
+            super().run()
+        except Exception as error:  # her objects, and the modules that they need
+            self.causes.append(self._failure(self.code.statements[self.start.statement], error))
+        ended = time.perf_counter()
+        dealt = self.dealt_at or ended
+        self.seconds = (dealt - began, ended - dealt)
+
+    def release(self) -> None:
+        """Also free her variables at the score."""
+        super().release()
+        self.variables = {}
+
+    def execute(self, statement: CellStatement, side: SideStatement | None) -> None:
+        """Run a statement."""
+        self._isolation.forget_requests()
+        super().execute(statement, side)
+
+    def _failure(self, statement: CellStatement, error: BaseException) -> BaselineFailure:
+        return BaselineFailure(statement, error, self._isolation.denials(message_of(error)))
+
+    def on_failure(self, statement: CellStatement, error: BaseException, side: SideStatement | None) -> None:
+        """Note a failure. One that matters in the model's code ends the run."""
+        failure = self._failure(statement, error)
+        self.failures.append(failure)
+        is_scoring = self.index == self._first.score.statement and self.predicted is None
+        if not is_scoring and (self._leniency.excuses(statement, error, self.names) or self._only_writes(failure)):
+            return
+        self.causes.append(failure)
+        if self.index >= self._first.model:
+            if failure.denials:
+                self.causes = [failure]
+            self.predicted = None
+            self.end()
+
+    def _only_writes(self, failure: BaselineFailure) -> bool:
+        """Whether a statement that saves or removes files has failed for lack of them."""
+        if not self._first.facts[self.index].files.written or failure.needs_network:
+            return False
+        is_about_files = isinstance(failure.error, OSError) or _ABOUT_FILES.search(message_of(failure.error))
+        return bool(is_about_files or failure.denials) and not isinstance(failure.statement.node, ast.Assign)
+
+    def hide_at_split(self, arrays: list[Any]) -> None:
+        """Let `at_split` see her variables first."""
+        self.at_split(her_variables())
+        super().hide_at_split(arrays)
+
+    def are_dealt_labels(self, labels: Array) -> bool:
+        """Accept the dealt labels in any encoding: this run finds out what her metric gets."""
+        is_dealt = determines(self.fit.labels, labels)
+        if is_dealt:
+            self.variables = her_variables()
+            self.packages = {type(value).__module__ for value in self.variables.values()}
+            tables = (table for value in self.variables.values() for _, table in tables_in(value))
+            self.column_names = {name for table in tables for name in column_names(table)}
+        return is_dealt
+
+
+class Baseline:
+    """Makes such runs.
+
+    Attributes:
+        program: Hers, with the failures that `accept` has excused.
+        last_run: The only run that still has her variables.
+    """
+
+    def __init__(self, first: FirstRun, program: FileProgram, isolation: Isolation, root: str) -> None:
+        self.first = first
+        self.program = program
+        self.isolation = isolation
+        self.root = root
+        self.splitter = first.splitter
+        self.last_run: BaselineRun | None = None
+        self.true_donors = np.arange(len(first.splitter.labels))
+        self._entropy = np.random.Generator(np.random.PCG64())  # a known shuffle could be undone
+
+    def release_last_run(self) -> None:
+        """Make room for another run."""
+        if self.last_run is not None:
+            self.last_run.release()
+
+    def hide(self, fold: Fold, donors: RowNumbers | None = None) -> RowNumbers:
+        """Return for each row whose label it shows, once those of a fold are hidden too."""
+        labels = self.splitter.labels
+        hidden = (self.true_donors if donors is None else donors).copy()
+        for _ in range(20):  # with few rows, a shuffle may change nothing
+            self.splitter.arrangement.hide(hidden, fold, self._entropy)
+            if not determines(labels[fold.scored], labels[hidden[fold.scored]]):
+                break
+        return hidden
+
+    def fit(self, fold: Fold, donors: RowNumbers, *openings: LabelOpening) -> DealtFit:
+        """Return a fit whose labels are still those of the split, in whichever encoding her metric gets them."""
+        patches = {opening.start.statement: opening.layout.patches(donors) for opening in openings}
+        fit = DealtFit(self.splitter.deal(fold), self.splitter.labels[donors[fold.scored]], patches)
+        # On the true labels, her lags need no help, and a change of what they use has to show.
+        if not openings or np.array_equal(donors, self.true_donors):
+            return fit
+        return fit._replace(lags=self._lags_in(openings[0], fold.scored))
+
+    def _lags_in(self, opening: LabelOpening, rows: RowNumbers) -> list[LagPatch]:
+        order = self.splitter.arrangement
+        if not isinstance(order, InTime):
+            return []
+        return [lag.patch(order.periods_of(rows)) for lag in opening.lags]
+
+    def run(
+        self, opening: LabelOpening, fold: Fold, donors: RowNumbers, future: RowNumbers | None = None
+    ) -> BaselineRun:
+        """Run her code on a fold."""
+        fit = self.fit(fold, donors, opening)
+        if future is not None:
+            fit = fit._replace(future=future, lags=self._lags_in(opening, np.setdiff1d(fold.scored, future)))
+        run = BaselineRun(self, opening.start._replace(rows=opening.layout.rows), fit)
+        run.run()
+        return run
+
+    def accept(self, run: BaselineRun) -> Predicted:
+        """Excuse the failures of a run that has given the right predictions, and return these."""
+        assert run.predicted is not None
+        failed = {ast.dump(failure.statement.node) for failure in run.failures}
+        denied = {ast.dump(failure.statement.node) for failure in run.failures if failure.denials}
+        scoring = ast.dump(self.first.statements[self.first.score.statement].node)
+        program = self.program
+        self.program = program._replace(excused=program.excused | failed, omitted=program.omitted | denied - {scoring})
+        return run.predicted
+
+    def refusal(self, run: BaselineRun, how: str) -> Refused:
+        """Return why a run has given no predictions."""
+        file = self.program.file
+        left_out = run.start.names.left_out if run.start.names else {}
+        for statement, error, _ in run.failures:
+            if isinstance(error, NameError) and error.name in left_out:
+                text = f"{file.place(statement)} uses {error.name}, which cannot be pickled"
+                fix = f"make {error.name} in that cell, or take from it what the model needs before the split"
+                return Refused(f"{text} ({left_out[error.name]})", rule="unpicklable", fix=fix)
+        if not run.causes:
+            text = f"with {how}, {masked_code(self.first.score.site.text)} does not get the labels that the split gives"
+            fix = "pass them on in variables, count rows with len(), and drop or reorder rows only before the split"
+            return Refused(text, rule="baseline", fix=fix)
+        failure = run.causes[0]
+        where = f"{file.place(failure.statement)} of {file.name}"
+        if failure.needs_network:
+            text = (
+                f"{where} needs the network, and would run for each fold of each experiment, with scores of no meaning"
+            )
+            fix = "if it only reports, move it below the cell with the score. Else allow it with --network, or "
+            return Refused(text, rule="network", fix=f"{fix}sandbox=hx.Sandbox(network=True)")
+        if failure.denials:
+            denied = describe_denials(failure.denials)
+            text = f"{where} runs again for each fold, without your files, and {denied}"
+            return Refused(text, rule="baseline", fix=fix_for_denials(failure.denials, self.program.sandbox))
+        text = f"{file.place(failure.statement)} fails with {how}: {error_text(failure.error)}"
+        return Refused(text, rule="baseline", fix="let the code below the split work with any rows that it gives")

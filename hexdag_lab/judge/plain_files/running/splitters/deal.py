@@ -1,0 +1,76 @@
+"""`Deal`: which rows her code gets in place of its own. It has only row numbers, so changed code may see it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal, NamedTuple
+
+from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, are_equal
+from hexdag_lab.judge.plain_files.rows.tables import ValuePath
+from hexdag_lab.judge.plain_files.running.tracing.watching import Pair
+
+
+class DealtBacktest(NamedTuple):
+    """How her backtest is known in changed code, and where it scores the dealt rows.
+
+    Attributes:
+        pasts: The digest of the training rows of each turn.
+        calls: How many calls of her metric make her score.
+        has_rivals: Whether her metric also scores other models on each window.
+        rows: The number of rows that they get together.
+        places: Where the dealt rows are among those.
+    """
+
+    pasts: tuple[bytes, ...]
+    calls: int
+    has_rivals: bool
+    rows: int
+    places: RowNumbers
+
+
+class Deal(NamedTuple):
+    """Where the rows are dealt, and which.
+
+    Attributes:
+        rows: The number of rows that she divides. Whatever divides another number runs as she wrote it.
+        train: The rows that the model is fitted on.
+        scored: The rows that it predicts.
+        options: Those of her split or splitter, which must stay.
+        cuts: By its number of rows, what a `train_test_split` gives.
+        pairs: What a splitter yields: her own pairs, the dealt one once, or that in place of each of hers.
+        her_fold: The test rows of her first fold, which must stay.
+        is_validation: Whether her cross-validation fits once, on the dealt rows.
+        swaps: The rows of her subscripts, each with those that it gets instead.
+        twins: The places of her training and test tables among what she reads.
+        backtest: Her loop over windows of time, whose later turns get the dealt training rows.
+    """
+
+    rows: int
+    train: RowNumbers
+    scored: RowNumbers
+    options: Mapping[str, Any] = {}
+    cuts: Mapping[int, Pair] = {}
+    pairs: Literal["hers", "once", "each"] = "hers"
+    her_fold: RowNumbers | None = None
+    is_validation: bool = False
+    swaps: Sequence[Pair] = ()
+    twins: Sequence[tuple[ValuePath, ValuePath]] = ()
+    backtest: DealtBacktest | None = None
+
+
+def digest_rows(packed: bytes) -> bytes:
+    """Return a short hash of packed rows."""
+    return hashlib.blake2b(packed, digest_size=8).digest()
+
+
+def calls_of_windows(labels: Sequence[Array], count: int, *, has_rivals: bool) -> list[int]:
+    """Return the numbers of the calls of a metric that score the last call's model, in the last `count` windows.
+
+    `labels` has those of each call. Rivals get the same labels in a row, and always in the same order. So with the
+    labels a, a, b, b, c, c, the last call's model is the second in each window, and its calls are 1, 3 and 5."""
+    if not has_rivals:
+        return list(range(len(labels)))[-count:]
+    starts = [0, *(number for number in range(1, len(labels)) if not are_equal(labels[number - 1], labels[number]))]
+    place_in_window = len(labels) - 1 - starts[-1]
+    return [start + place_in_window for start in starts[-count:]]

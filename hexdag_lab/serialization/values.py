@@ -1,0 +1,208 @@
+"""Values as bytes: JSON if that preserves the types, else a pickle.
+
+A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). `original` has the form of results
+in a worker's memory. The third codec, `plain`, is for results of a study, and for values that would be JSON
+if they held no `hx.Score`.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import zlib
+from collections.abc import Iterable
+from contextlib import suppress
+from hashlib import sha256
+from math import isfinite
+from pickle import PickleBuffer
+from typing import Any
+
+from pydantic_core import from_json
+
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import DirectedNumber
+from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.pickling.pickler import Pickler, loads
+from hexdag_lab.support.open_figures import figures_closed
+
+from .columns import LARGE, BufferPickler
+
+INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
+MIN_COMPRESSED = 2048  #: bytes
+MAX_COMPRESSED = 64 * 1024**2  #: bytes, so that a small report cannot fill the memory of its reader
+_JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+MAX_DEPTH, MAX_ITEMS = 20, 100_000  #: larger values are pickled without a check whether JSON preserves them
+
+
+def encode(value: Any) -> Kept:
+    """A value in encoded form, its bytes inline. Raises `SchemaError` if it cannot be written."""
+    return kept(*written(value))
+
+
+def kept(codec: str, data: bytes) -> Kept:
+    """The `Kept` for encoded bytes, with the bytes inline."""
+    return Kept(codec, len(data), sha256(data).hexdigest(), data)
+
+
+def compress(value: Kept) -> Kept:
+    """Return inline JSON in fewer bytes, and anything else as it is."""
+    if value.codec != "json" or value.inline is None or not MIN_COMPRESSED <= value.size <= MAX_COMPRESSED:
+        return value
+    return kept("json+zlib", zlib.compress(value.inline, 3))
+
+
+def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
+    """The codec and the bytes of a value. With a list `buffers`, large buffers are added to that and left out of the
+    bytes. Raises `SchemaError`."""
+    if value is None or (type(value) is int and value.bit_length() < 64):  # JSON's encoder is slow to start
+        return "json", b"null" if value is None else b"%d" % value
+    codec = _codec_for(value)
+    if codec == "plain":
+        from . import plain  # loads numpy, which is slow
+
+        with suppress(plain.NotPlain):  # a user's subclass of `Score`
+            return codec, plain.dumps(value)
+    data = _json_bytes(value) if codec == "json" else None
+    return ("pickle", pickled(value, buffers)) if data is None else ("json", data)
+
+
+def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
+    """The value that was written, see `pickler.loads`. Raises `SchemaError` if it cannot be read in this process."""
+    if codec == "plain":
+        from . import plain  # loads numpy, which is slow
+
+        return plain.loads(data)
+    try:
+        if codec == "json":
+            return from_json(data)
+        if codec == "json+zlib":
+            return from_json(zlib.decompressobj().decompress(data, MAX_COMPRESSED))
+        with figures_closed(data):
+            return loads(data, buffers, writable=writable)
+    except (Exception, SystemExit) as error:  # unpickling runs any class's own code
+        raise SchemaError(
+            f"cannot read a stored value ({type(error).__name__}: {error}); "
+            "install the packages of its class in the version that wrote it"
+        ) from error
+
+
+def decode(kept: Kept, data: bytes) -> Any:
+    """The value that was encoded. Raises `SchemaError` if the bytes are damaged, or cannot be read in this process."""
+    return loaded(kept.codec, checked(kept.sha256, data))
+
+
+def checked(digest: str, data: bytes) -> bytes:
+    """The same bytes. Raises `SchemaError` if they do not have this SHA-256."""
+    if sha256(data).hexdigest() != digest:
+        raise SchemaError("a stored value is damaged: its bytes do not match their hash")
+    return data
+
+
+def in_pool(size: int) -> Kept:
+    """The `Kept` for a value that stays in a worker's memory."""
+    return Kept("pickle", size, "", None, where="pool")
+
+
+def rough_size(value: Any) -> int | None:
+    """The bytes that an array or a frame reports, without encoding it; None for other values."""
+    try:
+        if getattr(value.dtype, "hasobject", False):
+            return None  # `nbytes` would only count pointers
+        size = value.nbytes
+    except Exception:  # a class without these attributes, or with others
+        return _size_of_frame(value)
+    return size if type(size) is int else None
+
+
+def _size_of_frame(value: Any) -> int | None:
+    try:
+        return int(sum(value.memory_usage(index=True)))
+    except Exception:  # a class without these attributes, or with others
+        return None
+
+
+def as_json(value: Any) -> bytes | None:
+    """A value as JSON; None if that would not preserve it."""
+    return _json_bytes(value) if _codec_for(value) == "json" else None
+
+
+def _json_bytes(value: Any) -> bytes | None:
+    try:
+        return _JSON.encode(value).encode()
+    except UnicodeEncodeError:  # half of a surrogate pair, as in names of files
+        return None
+
+
+def _codec_for(value: Any) -> str:
+    """The simplest codec that preserves a value with its types. Very deep or long values are not checked."""
+    codec = "json"
+    todo, seen = [(value, 0)], 0
+    while todo:
+        item, depth = todo.pop()
+        kind, seen = type(item), seen + 1
+        if item is None or kind is bool or kind is str:
+            continue
+        if kind is int:
+            if item.bit_length() >= 1000:
+                return "pickle"
+        elif kind is float:
+            if not isfinite(item):
+                return "pickle"
+        elif depth >= MAX_DEPTH or seen + len(todo) > MAX_ITEMS:
+            return "pickle"
+        elif kind is list:
+            todo += [(inner, depth + 1) for inner in item]
+        elif kind is dict and all(type(key) is str for key in item):
+            todo += [(inner, depth + 1) for inner in item.values()]
+        elif issubclass(kind, DirectedNumber):
+            codec = "plain"
+        else:
+            return "pickle"
+    return codec
+
+
+def pickled(value: Any, buffers: list[PickleBuffer] | None = None) -> bytes:
+    """A value as a pickle; `buffers` as for `written`. Raises `SchemaError`."""
+    file = io.BytesIO()
+    if buffers is None:
+        _dump(value, Pickler(file, protocol=5))
+        return file.getvalue()
+
+    def is_part(buffer: PickleBuffer) -> bool:
+        if memoryview(buffer).nbytes <= LARGE:
+            return True
+        buffers.append(buffer)
+        return False
+
+    _dump(value, BufferPickler(file, protocol=5, buffer_callback=is_part))
+    return file.getvalue()
+
+
+def measured(value: Any) -> tuple[int, str]:
+    """The size and the SHA-256 of `pickled(value)`, without the memory for it. Raises `SchemaError`."""
+    file = _Hashing()
+    _dump(value, Pickler(file, protocol=5))
+    return file.size, file.hash.hexdigest()
+
+
+class _Hashing:
+    def __init__(self) -> None:
+        self.size, self.hash = 0, sha256()
+
+    def write(self, data: bytes) -> None:
+        raw = PickleBuffer(data).raw()
+        self.size += raw.nbytes
+        self.hash.update(raw)
+
+
+def _dump(value: Any, pickler: Pickler) -> None:
+    # Not `pickle`, which would import the user's script to find a class, and so run the script again.
+    try:
+        pickler.dump(value)
+    except Exception as error:  # pickling runs any class's own code
+        if "'coroutine' object" in str(error):
+            raise SchemaError("cannot store a coroutine, a call that has not run; put await before it") from error
+        raise SchemaError(
+            f"cannot store a {type(value).__module__}.{type(value).__qualname__} ({error}); "
+            "return plain data, an array or a frame, and open files, generators and connections inside the node"
+        ) from error

@@ -1,1 +1,0 @@
-"""Turns what is added or polled into the cases of a queue."""
