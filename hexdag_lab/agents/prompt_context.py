@@ -26,9 +26,10 @@ from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.structure.entry import existing_nodes
+from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
-from hexdag_lab.core.machine.explain.review import objective_note
+from hexdag_lab.core.machine.explain.outline import Outline
 from hexdag_lab.core.machine.explain.stage_progress import describe_counts
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls
 from hexdag_lab.core.machine.queues.table import is_stage
@@ -348,7 +349,9 @@ def proposal_text(
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
+    outline = Outline(state, proposal)
     lines = [
+        *map(_alert_text, outline.alerts),
         f"Proposal {proposal.id} by {proposal.byline}, {proposal.kind}. The change, as the lab has computed it:",
         what,
     ]
@@ -362,8 +365,8 @@ def proposal_text(
                 ends = "its time is not known, because its code has not run yet"
             more = f"; costs {cost[0]:.3g} more" if cost[0] else ""
             lines.append(f"Estimate (P50, P90): {ends}{more}.")
-    if (note := objective_note(state, proposal)) is not None:
-        lines.append(note.text)
+    if outline.objective is not None:
+        lines.append(outline.objective.text)
     diff = _diff(state, proposal, values, hidden)
     if diff.unseen:
         unseen = "; ".join(diff.unseen)
@@ -385,6 +388,12 @@ def proposal_text(
         left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
+
+
+def _alert_text(alert: Alert) -> str:
+    """An alert is framed, because it may name what users and agents have written."""
+    text = "\n".join([alert["headline"], *alert["details"]])
+    return f"A warning about the following proposal:\n{framed_whole(text, 'the lab')}"
 
 
 def _cost_text(state: RunState, proposal: Proposal) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 from hexdag_lab.cli.call_editing import assignments, edit_argument
 from hexdag_lab.cli.parser import Commands, given, screen, watched
 from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, Refused
+from hexdag_lab.core.machine.explain.standing import revision_notes
 from hexdag_lab.core.machine.proposals.renewal import renewal_id
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
@@ -22,7 +23,6 @@ from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.proposal import BallotOptions, Voted
 from hexdag_lab.lab.tools.saved_votes import count_saved_votes
 from hexdag_lab.support.text_files import read_text
-from hexdag_lab.views.model.card_model import revision_notes
 from hexdag_lab.views.model.questions import typed_result
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'

@@ -33,6 +33,18 @@ def safe_line(text: str) -> str:
     return _GAP.sub(" ", safe(text).replace("\n", " "))
 
 
+def clean(text: str, most: int) -> str:
+    """An agent's text in one line of at most `most` characters, without control or bidirectional characters."""
+    line = " ".join(plain(text[: most * 4]).split())
+    return line if len(line) <= most and len(text) <= most * 4 else line[: most - 1] + "…"
+
+
+def plain(text: str) -> str:
+    """A line with control and bidirectional characters replaced by spaces."""
+    text = text.expandtabs(8)
+    return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
+
+
 def quoted(text: str) -> str:
     """Like `safe`, with a bar before each line, so that no line can pass for the lab's own."""
     return "\n".join(f"│ {line}" for line in safe(text).splitlines())

@@ -14,36 +14,28 @@ from hexdag_lab.core.base.wording import (
     first_few,
     first_lines,
     listed,
-    natural,
     shortened,
-    span,
 )
 from hexdag_lab.core.dag.cells import CELLS, has_regions
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.pieces import default_values
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
-from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import changed_regions, files_of, regions_in
 from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.explain.case_report import changes_queue
-from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
-from hexdag_lab.core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
-from hexdag_lab.core.machine.explain.needed import describe_weightless_owner, needed_for
+from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice
+from hexdag_lab.core.machine.explain.needed import needed_for
+from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.standing import LONGEST_REASON, MOST_REMARKS, earlier_remarks
+from hexdag_lab.core.machine.explain.standing import revision_notes as revision_notes
+from hexdag_lab.core.machine.explain.standing import standing as standing
 from hexdag_lab.core.machine.explain.title import change_in_words
-from hexdag_lab.core.machine.explain.work import records_in
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
-from hexdag_lab.core.machine.proposals.apply_proposal import waiting
-from hexdag_lab.core.machine.proposals.impact import reaches_further
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
-from hexdag_lab.core.machine.studies.opening import extensions_of, terms_of
-from hexdag_lab.core.machine.studies.requests import how_to_propose
 from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
-from hexdag_lab.core.runs.plan import Plan, plan
-from hexdag_lab.core.runs.run import is_set_by_hand
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policies.weights import ORCHESTRATORS, voting_weight
@@ -54,8 +46,7 @@ from .review_data import BallotData, Card, CheckData
 from .shown_diff import review
 
 MOST_CHANGES = 12  #: lines of changes on a card
-LONGEST_REASON, LONGEST_VOTE = 300, 120  #: characters of a proposal's reason, and of a ballot's, on a card
-MOST_RIVALS, MOST_REMARKS = 5, 8  #: on a card; the full text has all remarks
+LONGEST_VOTE = 120  #: characters of a ballot's reason on a card
 NEW_CASES = "cases that have not begun"
 #: short names of passed checks on a card; a failed check shows its whole message
 PASSED = {
@@ -70,12 +61,13 @@ PASSED = {
 def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> Card:
     """A proposal with everything that voters need to decide. Sealed ballots are shown as `viewer` may see them."""
     tally = proposal.tally(state.policy_for(proposal), now, viewer)
+    outline = Outline(state, proposal, viewer)
     effect, reviewed = proposal.effect, review(state, proposal)
     deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
     estimated &= proposal.fix is None  # its run computes nothing
     estimated &= state.queue is None  # a queue has no end, and its test has the prices
-    note = reviewed.objective
+    note = reviewed.objective  # the same as in the outline, but computed only once
     advice = [f"{wording.clean(str(line), LONGEST_REASON)} (advice)" for line in advice_lines(proposal)]
     return {
         "source": reviewed.diff.lines,
@@ -85,7 +77,8 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "title": title(state, proposal),
         "kind": proposal.kind,
         "state": proposal.state.value,
-        "reason": wording.clean(reason_of(state, proposal), LONGEST_REASON),
+        "alerts": outline.alerts,
+        "reason": wording.clean(outline.reason, LONGEST_REASON),
         "deadline": deadline,
         "settles": settles,
         "changes": changes(proposal.changeset, state.dag, compare=bool(state.discussion.turns)),
@@ -96,8 +89,8 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "checks": _checks(state, proposal),
         "votes": (*advice, *(vote_text(ballot, proposal, state.policy_for(proposal)) for ballot in tally.ballots)),
         "tally": _tally(state, proposal, tally.opinion, viewer),
-        "standing": (*standing(state, proposal, viewer), *_rivals(state, proposal)),
-        "thread": _thread(state, proposal, viewer),
+        "standing": outline.standing,
+        "thread": outline.thread,
         "since": reviewed.since.lines,
     }
 
@@ -131,200 +124,6 @@ def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -
 def title(state: RunState, proposal: Proposal) -> str:
     """Who proposes what: "Explorer: add fit_10 … fit_15"."""
     return f"{wording.clean(proposal.proposer, 40)}: {wording.clean(change_in_words(state, proposal), 120)}"
-
-
-def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
-    """Notes on a proposal's progress: a repeated vote, what it waits for, how newer versions affect it, and which
-    changes voters request."""
-    notes = []
-    if proposal.state is ProposalState.OPEN and proposal.why:
-        notes.append(f"needs a new vote, earlier ballots no longer count: {wording.clean(proposal.why, 200)}")
-    if held := waiting(state, proposal):
-        notes.append(f"approved, waits for {first_few(held, 3)}")
-    elif proposal.apply_from != "now" and not proposal.terminal:
-        notes.append(f"to be applied {_FROM.get(proposal.apply_from, proposal.apply_from.replace(':', ' '))}")
-    if revalidated := _revalidated(state, proposal):
-        notes.append(revalidated)
-    if proposal.in_reply_to and any(turn.agent == proposal.by for turn in state.discussion.turns):
-        number = revision_number(state, proposal)  # as the discussion calls them
-        notes.append(f"revision {number}, replaces revision {number - 1}")
-    elif proposal.in_reply_to:
-        notes.append(f"replaces {wording.clean(proposal.in_reply_to, 80)}")
-    if proposal.renews and proposal.id in state.proposals:
-        notes.append(f"renews {proposal.renews}, which had expired")
-    notes += filter(None, [describe_weightless_owner(state, proposal)])
-    notes += _unmarked(state, proposal)
-    notes += _dropped(state, proposal)
-    if proposal.effect is not None and proposal.effect.not_undone and state.queue is None:
-        notes.append(proposal.effect.warning)
-    notes += _tried(state, proposal)
-    notes += map(_request, requests_in(state, proposal, viewer))
-    notes += revision_notes(state, proposal, viewer)
-    return tuple(notes)
-
-
-def revision_number(state: RunState, proposal: Proposal) -> int:
-    """1 for a proposal that replaces none, 2 for the one that replaces it, and so on."""
-    number = 1
-    while proposal.in_reply_to in state.proposals:
-        proposal = state.proposals[proposal.in_reply_to]
-        number += 1
-    return number
-
-
-def review_so_far(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
-    """The earlier revisions of a study's proposal, all requests for changes, and what has come of them."""
-    requests = map(_request, requests_in(state, proposal, viewer))
-    return [*_thread(state, proposal, viewer), *requests, *revision_notes(state, proposal, viewer)]
-
-
-def revision_notes(state: RunState, proposal: Proposal, viewer: str = "") -> list[str]:
-    """Notes on a study's open proposal: whether it is worse than the one before, and the answer to its requests."""
-    evidence, earlier = proposal.evidence, previous(state, proposal)
-    if evidence is None or proposal.terminal:
-        return []
-    notes = []
-    if earlier is not None and earlier.evidence is not None and (loss := evidence.loss_against(earlier.evidence)):
-        if denied := [name for name in earlier.evidence.new_columns if name in evidence.denied_columns]:
-            notes.append(f"without {listed(denied)}, it scores worse than {earlier.id}: {loss}")
-        else:
-            way_back = how_to_propose(terms_of(state, evidence.study), earlier.evidence.experiment)
-            notes.append(f"scores worse than {earlier.id}: {loss}; {way_back} proposes that one again")
-    notes += _more_time(state, proposal, evidence.study, viewer)
-    if proposal.answer:
-        notes.append(proposal.answer)
-    elif requests_in(state, proposal, viewer):
-        notes.append(f"study {evidence.study} reopens once a process leads the run: hexdag-lab attach {state.run}")
-    return [wording.clean(note, 500) for note in notes]
-
-
-def _more_time(state: RunState, proposal: Proposal, study: str, viewer: str) -> list[str]:
-    """Say what has become of the last wish for more time since a study made its proposal."""
-    later = [extension for extension in extensions_of(state, study) if extension.at > proposal.at]
-    if not later:
-        return []
-    extension = later[-1]
-    if extension.state is ProposalState.APPLIED:
-        return [f"{extension.by} gave the search more time; if it finds something better, that replaces this proposal"]
-    if voters := needed_for(state, extension, viewer).words(viewer):
-        return [f"{extension.by} asks to give the search more time; that waits for {voters} as {extension.id}"]
-    return []
-
-
-def _rivals(state: RunState, proposal: Proposal) -> list[str]:
-    found = rivals(state, proposal, MOST_RIVALS + 1)
-    notes = [
-        f"competes with {rival.proposal} (by {wording.clean(rival.by, 40)}): both change {', '.join(rival.nodes[:5])}"
-        for rival in found[:MOST_RIVALS]
-    ]
-    return [wording.clean(note, 300) for note in notes] + ["competes with further proposals"] * (
-        len(found) > len(notes)
-    )
-
-
-def _request(request: Remark) -> str:
-    where = wording.clean(f"on {', '.join(request.nodes[:5])}", 200) if request.nodes else ""
-    head = f"{wording.clean(request.by, 40)} requests changes {where}".rstrip()
-    return f"{head}: {wording.clean(request.text, LONGEST_REASON) or 'no reason given'}"
-
-
-def _earlier(state: RunState, proposal: Proposal, viewer: str) -> tuple[Remark, ...]:
-    """The thread before this revision."""
-    old = previous(state, proposal)
-    return () if old is None else thread(state, old, viewer)
-
-
-def _thread(state: RunState, proposal: Proposal, viewer: str) -> tuple[str, ...]:
-    remarks = _earlier(state, proposal, viewer)
-    lines = [
-        _request(one)
-        if one.kind == "request"
-        else f"{wording.clean(one.by, 40)} proposed {wording.clean(one.proposal, 80)}: "
-        + (wording.clean(one.text, LONGEST_REASON) or "no reason given")
-        for one in remarks[-MOST_REMARKS:]
-    ]
-    return (f"… {len(remarks) - len(lines)} earlier", *lines) if len(remarks) > len(lines) else tuple(lines)
-
-
-def _unmarked(state: RunState, proposal: Proposal) -> list[str]:
-    """The unmarked tools of the nodes that its approval or its trial would run."""
-    if proposal.effect is None or proposal.terminal or state.queue is not None:
-        return []
-    again = {*proposal.effect.rerun, *proposal.effect.restart, *proposal.changeset.changed}
-    return [wording.clean(text, 500) for name in sorted(again) if (text := describe_unmarked(state.steps, name))]
-
-
-def _dropped(state: RunState, proposal: Proposal) -> list[str]:
-    """The results that people have set and that it drops."""
-    if proposal.effect is None:
-        return []
-    nodes = state.nodes if proposal.version is None else records_in(state, proposal.version - 1)
-    again = {*proposal.effect.rerun, *proposal.changeset.results, *proposal.changeset.removed}
-    return [
-        f"drops the value that {wording.clean(rec.set_by, 40)} has set for {name}"
-        for name in sorted(again)
-        if (rec := nodes.get(name)) is not None and is_set_by_hand(rec)
-    ]
-
-
-def _tried(state: RunState, proposal: Proposal) -> list[str]:
-    """The state of the nodes in its trial."""
-    trial = state.trials.get(proposal.id)
-    if trial is None:
-        return []
-    words = {"SUCCEEDED": "worked", "FAILED": "failed"}
-    return [
-        f"tried by {wording.clean(trial.by, 40)}: {name} {words.get(tried.state.value, tried.state.value.lower())}"
-        + (f" in {span(tried.seconds, digits=2)}" if tried.seconds else "")
-        + (" on a sample" if tried.sampled else "")
-        + (" with a dry run, so it runs again if approved" if tried.used_dry_run else "")
-        + (f": {wording.clean(tried.why, 200)}" if tried.why else "")
-        for name, tried in trial.nodes.items()
-    ]
-
-
-_FROM = {"wave": "after the wave that is running when it is approved"}
-
-
-def _revalidated(state: RunState, proposal: Proposal) -> str:
-    """How versions that were made after its checks affect a proposal."""
-    if not proposal.changes_graph or proposal.effect is None:
-        return ""
-    if proposal.version is not None:
-        head = proposal.version - 1
-        return f"revalidated at v{head}: {_SAME}" if 0 < proposal.checked < head and state.queue is None else ""
-    if proposal.terminal or not proposal.checked:
-        return ""
-    rebased = proposal.changeset.rebase(state.dag)
-    if isinstance(rebased, Conflict):
-        return f"conflicts with v{state.version}: {rebased}"
-    if rebased.empty:
-        return f"already applied in v{state.version}"
-    if rebased.digest != proposal.changeset.digest:
-        return f"partly applied in v{state.version} already; if approved, the rest needs a new vote"
-    if state.queue is not None:  # it has no work to lose
-        return ""
-    assert rebased.target is not None
-    made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
-    if made.refusals:
-        return f"would be rejected now: {made.refusals[0].message}"
-    if reaches_further(state, proposal, made.losses):
-        return "would now discard more work than it says here; if approved, it needs a new vote"
-    if since := _begun_since(proposal, made):
-        return f"would now also discard the work of {first_few(since, 4)}"
-    return f"revalidated at v{state.version}: {_SAME}" if state.version != proposal.checked else ""
-
-
-def _begun_since(proposal: Proposal, made: Plan) -> list[str]:
-    """The nodes whose work a proposal discards by now, although its effect does not say so."""
-    assert proposal.effect is not None
-    named = {name for name, _ in proposal.effect.losses}
-    if proposal.evidence is not None:  # to replace results is the purpose of a study
-        named.update(proposal.effect.verbs())
-    return sorted((name for name, _ in made.losses if name not in named), key=natural)
-
-
-_SAME = "the same change, no further work lost"
 
 
 def waits_for_person(state: RunState, proposal: Proposal) -> bool:
@@ -554,7 +353,7 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = 
     """The full text of the reasons that a proposal's card had to shorten, line by line; empty if it shortened none.
 
     `mark` begins each line, so that none can pass for the lab's own."""
-    earlier = _earlier(state, proposal, viewer)
+    earlier = earlier_remarks(state, proposal, viewer)
     texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
     texts += [(proposal.proposer, proposal.reason, LONGEST_REASON)]

@@ -13,16 +13,18 @@ from typing import Any
 
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
-from hexdag_lab.core.machine.explain.case_report import case_report, changes_queue
+from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals
 from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
+from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.standing import MOST_RIVALS
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from hexdag_lab.core.machine.proposals.apply_proposal import deciders
 from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
+from hexdag_lab.core.machine.studies.opening import taken_over, terms_of
 from hexdag_lab.core.machine.studies.requests import cannot_read
 from hexdag_lab.core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
 from hexdag_lab.core.studies.terms import StudyTerms
@@ -48,8 +50,9 @@ def decision(
     shown = card_model.card(state, proposal, now, viewer)
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy_for(proposal), now, viewer), needed_for(state, proposal, viewer)
-    evidence, open_ = evidence_now(state, proposal), not proposal.terminal
-    terms = study_terms_in(state, proposal)
+    outline = Outline(state, proposal, viewer)
+    evidence, terms = outline.evidence, outline.terms
+    open_ = not proposal.terminal
     study = None if evidence is None else terms_of(state, evidence.study)
     is_editable = open_ and evidence is None and proposal.fix is None  # an edit would lose what was measured
     is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
@@ -64,7 +67,7 @@ def decision(
         "risk": risk.tier,
         "risk_why": risk.why,
         "evidence": None if evidence is None else evidence_data(evidence, with_texts=with_texts),
-        "handover": handover(state, proposal),
+        "handover": outline.handover,
         "fix": None if proposal.fix is None else fix_data(proposal.fix),
         "file": wording.clean(_file_of(state, proposal, study), 80),
         "cannot_read": wording.clean(cannot_read(state, study), 80) if study else "",
@@ -82,7 +85,7 @@ def decision(
         "whole": card_model.whole(state, proposal, viewer),
         "seen": proposal.seen or "",
         "in_reply_to": wording.clean(proposal.in_reply_to, 80),
-        "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
+        "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, MOST_RIVALS)],
         "may_vote": may_vote(state, proposal, viewer),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
@@ -95,7 +98,7 @@ def decision(
         "tried": proposal.id in state.trials,
         "editable": is_editable and proposal.changes_graph,
         "is_of_queue": state.queue is not None and proposal.call is None,
-        "test": case_report(state, proposal),
+        "test": outline.test,
     }
     if proposal.call is not None:
         data["calls"] = tool_calls.calls_data(state, [proposal], viewer)

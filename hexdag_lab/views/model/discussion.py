@@ -10,6 +10,7 @@ from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.discussion.turns import is_revisable, may_tell, repliers
+from hexdag_lab.core.machine.explain.standing import revision_number
 from hexdag_lab.core.machine.explain.turns import thinking_agents
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
@@ -65,7 +66,7 @@ class Thread:
         }
 
     def _posts_of_proposal(self, state: RunState, proposal: Proposal) -> Iterator[PostData]:
-        number = card_model.revision_number(state, proposal)
+        number = revision_number(state, proposal)
         did = "proposed" if number == 1 else f"proposed revision {number}"
         yield _post(state, proposal.id, proposal.at, proposal.by, did, proposal.reason)
         for ballot in proposal.seen_by(self._viewer, state.policy_for(proposal)):
@@ -124,7 +125,7 @@ def _revision(state: RunState, proposal: Proposal) -> RevisionData | None:
     earlier = state.proposals.get(proposal.in_reply_to)
     if earlier is not None and (revised := _graph_after(earlier, old)) is not None:
         old = revised
-        since = f"revision {card_model.revision_number(state, earlier)}"
+        since = f"revision {revision_number(state, earlier)}"
     change = Changeset.between(old, new)
     again = sorted(name for name in proposal.changeset.results if name not in change.nodes)
 

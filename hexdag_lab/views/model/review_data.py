@@ -6,6 +6,7 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport
 
 from .item_data import ChangedActions, ChangedItems
@@ -292,6 +293,7 @@ class Card(DiffData):
     """A proposal in words, for terminals and browsers. Text by agents is untrusted, and therefore cleaned.
 
     Attributes:
+        alerts: What a voter must not miss; a card begins with these.
         settles: What happens at the deadline: "refused automatically", "approved automatically", or empty.
         changes: One line for each node, and each edge between nodes that stay. It begins with +, - or ~.
         outlook: How it changes the end and the cost of the run, which work is lost, and what an approval covers.
@@ -304,6 +306,7 @@ class Card(DiffData):
     title: str
     kind: str
     state: str
+    alerts: Sequence[Alert]
     reason: str
     deadline: float | None
     settles: str

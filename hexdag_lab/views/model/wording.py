@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 
 from hexdag_lab.core.base.safe_text import ANSI
+from hexdag_lab.core.base.safe_text import clean as clean
+from hexdag_lab.core.base.safe_text import plain as plain
 from hexdag_lab.core.base.wording import duration, shortened
 from hexdag_lab.lab.kernel import panel_serve_arguments
 
@@ -27,18 +29,6 @@ def number(value: float) -> str:
 def ago(passed: float) -> str:
     """How long ago something happened: "3 s ago", "2 min ago"."""
     return f"{duration(passed)} ago"
-
-
-def clean(text: str, most: int) -> str:
-    """An agent's text in one line of at most `most` characters, without control or bidirectional characters."""
-    line = " ".join(plain(text[: most * 4]).split())
-    return line if len(line) <= most and len(text) <= most * 4 else line[: most - 1] + "…"
-
-
-def plain(text: str) -> str:
-    """A line with control and bidirectional characters replaced by spaces."""
-    text = text.expandtabs(8)
-    return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
 
 
 def printed(text: str, most: int) -> str:

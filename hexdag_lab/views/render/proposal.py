@@ -11,9 +11,10 @@ from hexdag_lab.core.dag.diff import diff
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.finding import MARKS, count_passed
 from hexdag_lab.core.evidence.text import method_of, steps_of
-from hexdag_lab.core.machine.explain.case_report import CaseReport, case_report, report_lines
+from hexdag_lab.core.machine.explain.alert import Alert
+from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
+from hexdag_lab.core.machine.explain.outline import Outline
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.studies.opening import evidence_now, handover
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.views.model import card_model, tool_calls
 from hexdag_lab.views.model.evidence import evidence_data
@@ -51,21 +52,22 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
         return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class)}
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
-    evidence = evidence_now(state, proposal)
-    report = case_report(state, proposal)
+    outline = Outline(state, proposal)
+    evidence, report = outline.evidence, outline.test
     notes: list[str]
     if report is not None:
         notes = []
     elif evidence is None:
         notes = [line.plain for line in study_lines(state, proposal, "python")]
     else:
-        notes = [safe_line(handover(state, proposal))]
+        notes = [safe_line(outline.handover)]
     notes += [f"“{card['reason']}”"] if card["reason"] else []
     notes += [card["objective"]["text"]] if card["objective"] else []
     notes += card["standing"]
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
     parts = [
         f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
+        *map(_alert_html, card["alerts"]),
         "" if evidence is None else _evidence_html(evidence),
         "" if report is None else _test_html(report),
         *(f"<div>{prose_html(note)}</div>" for note in notes if note),
@@ -76,6 +78,12 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     ]
     html = f'<div class="{css_class}" style="{FRAME}">{"".join(parts)}</div>'
     return {HTML: html, SVG: svg} if svg else {HTML: html}
+
+
+def _alert_html(alert: Alert) -> str:
+    details = "".join(f"<div>{escape(detail)}</div>" for detail in alert["details"])
+    # MathJax would read the text between two prices as a formula.
+    return f'<div class="tex2jax_ignore mathjax_ignore"><b>⚠ {escape(alert["headline"])}</b>{details}</div>'
 
 
 def _test_html(report: CaseReport) -> str:

@@ -27,11 +27,12 @@ from hexdag_lab.core.base.word_diff import LONG_LINE, marked_lines
 from hexdag_lab.core.base.wording import dots_more, duration
 from hexdag_lab.core.evidence.finding import Reader
 from hexdag_lab.core.evidence.text import verdict_line
-from hexdag_lab.core.machine.explain.case_report import case_report, report_lines
+from hexdag_lab.core.machine.explain.alert import Alert
+from hexdag_lab.core.machine.explain.case_report import report_lines
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
+from hexdag_lab.core.machine.explain.outline import Outline
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.studies.opening import evidence_now, handover, study_terms_in
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED
@@ -159,8 +160,9 @@ def height_of(part: RenderableType, width: int) -> int:
 
 def reminder(state: RunState, proposal: Proposal) -> Group:
     """A few lines in place of a card that is taller than the screen, and is printed above it."""
-    verdict = study_lines(state, proposal)[:1]
-    votes = card_model.card(state, proposal, state.at)["votes"]
+    shown = card_model.card(state, proposal, state.at)
+    verdict = alert_lines(shown["alerts"])[:1] + study_lines(state, proposal)[:1]
+    votes = shown["votes"]
     said = [Text("; ".join(votes), overflow="ellipsis", no_wrap=True)] if votes else []
     above = Text("its card is above", "bold")
     return Group(header(state), _waiting(state, [proposal], state.at), *verdict, *said, above)
@@ -277,7 +279,8 @@ def card(
         return calls_card(state, [proposal], min(width, WIDEST_CARD), viewer)
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
-    lines = study_lines(state, proposal, with_texts=True) + [Text(line, "dim") for line in shown["thread"]]
+    lines = alert_lines(shown["alerts"]) + study_lines(state, proposal, with_texts=True)
+    lines += [Text(line, "dim") for line in shown["thread"]]
     lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
@@ -312,22 +315,32 @@ def card(
     )  # fmt: skip
 
 
+def alert_lines(alerts: Iterable[Alert]) -> list[Text]:
+    """The alerts that a card begins with."""
+    lines = []
+    for alert in alerts:
+        lines.append(Text(f"! {safe_line(alert['headline'])}", TONE_STYLES[alert["tone"]]))
+        lines += [Text(f"  {safe_line(detail)}") for detail in alert["details"]]
+    return lines
+
+
 def study_lines(
     state: RunState, proposal: Proposal, reader: Reader = "terminal", *, with_texts: bool = False
 ) -> list[Text]:
     """The terms of the study that a proposal opens, the evidence of the study that has made it, its fix or its test."""
     styles = {UNCONFINED: "bold red"}
-    if (terms := study_terms_in(state, proposal)) is not None:
+    outline = Outline(state, proposal)
+    if (terms := outline.terms) is not None:
         lines = list(terms.lines(reader=reader))
-    elif (evidence := evidence_now(state, proposal)) is not None:
+    elif (evidence := outline.evidence) is not None:
         lines = list(evidence.lines(steps=not evidence.is_of_file, reader=reader, with_texts=with_texts))
-        lines.append(handover(state, proposal))
+        lines.append(outline.handover)
         styles = {finding.marked(reader): "yellow" for finding in evidence.findings if finding.is_problem}
         styles[verdict_line(evidence)] = VERDICT_STYLES.get(evidence.verdict, "bold yellow")
     elif proposal.fix is not None:
         lines = proposal.fix.lines(reader)
         styles = {proposal.fix.score_line: "bold"}
-    elif (report := case_report(state, proposal)) is not None:
+    elif (report := outline.test) is not None:
         headline, *lines = report_lines(report)
         return [Text(headline, TONE_STYLES[report["tone"]]), *map(Text, lines)]
     else:

@@ -11,6 +11,7 @@ from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.evidence.cost_text import trade_off
 from hexdag_lab.core.evidence.text import advice_on_price, cost_of_pass, score_line, validation_line, verdict_line
 from hexdag_lab.core.machine.explain import checklist
+from hexdag_lab.core.machine.explain.standing import review_so_far
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import evidence_now
@@ -35,7 +36,7 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
     passed = [Text(finding.marked("terminal"), "dim") for finding in findings if finding.state == "passed"]
     warnings = [Text(finding.marked("terminal"), "yellow") for finding in findings if finding.state != "passed"]
     warnings += [Text(text, "bold red") for text in review(state, proposal).diff.unseen]
-    warnings += [Text(note) for note in card_model.review_so_far(state, proposal, viewer)]
+    warnings += [Text(note) for note in review_so_far(state, proposal, viewer)]
     headline = [
         Text(title_of(state, proposal), "bold"),
         Text(verdict_line(evidence), VERDICT_STYLES.get(evidence.verdict, "bold yellow")),

@@ -1238,6 +1238,7 @@ export interface CardData {
   title: string;
   kind: string;
   state: string;
+  alerts: Alert[];
   reason: string;
   deadline: number | null;
   settles: string;
@@ -1298,6 +1299,17 @@ export interface CardData {
   calls?: ToolCallsData;
   live?: boolean;
   receipt?: string;
+}
+/**
+ * A headline with its details, as plain text.
+ *
+ * Code and tests go by `kind`, such as "approvals", and never by the wording.
+ */
+export interface Alert {
+  kind: string;
+  tone: "warn" | "bad";
+  headline: string;
+  details: string[];
 }
 /**
  * How a proposal touches the run's objective.

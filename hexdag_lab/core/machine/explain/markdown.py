@@ -23,13 +23,13 @@ from hexdag_lab.core.evidence.text import (
     verdict_line,
 )
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Proposal
 
 from . import checklist
-from .case_report import CaseReport, case_report, group_line
+from .alert import Alert
+from .case_report import CaseReport, group_line
 from .needed import needed_for
-from .review import objective_note
+from .outline import Outline
 from .title import title_of
 
 #: An underscore inside a word is no markup, so names stay readable.
@@ -61,10 +61,13 @@ def pull_request(
     """Return title, verdict, checks, diff and votes as `viewer` may see them.
 
     `unseen` is what the diff leaves out, and `tried` what its trial has changed."""
-    evidence = evidence_now(state, proposal)
+    outline = Outline(state, proposal, viewer or "")
+    evidence = outline.evidence
     above = [f"## {as_text(title_of(state, proposal))}"]
-    if (report := case_report(state, proposal)) is not None:
-        above += _test(report)
+    for alert in outline.alerts:
+        above += _alert(alert)
+    if outline.test is not None:
+        above += _test(outline.test)
     if tried:
         above += ["In its trial:", "\n".join([_fence_for(tried), *map(safe, tried), _fence_for(tried)])]
     if evidence is not None:
@@ -73,9 +76,9 @@ def pull_request(
         if scores := as_text(proposal.fix.score_line):
             above.append(f"**{scores}**")
         above.append(NO_VERDICT)
-    if reason := checklist.reason_of(state, proposal):
-        above.append(f"> {as_text(reason)}")
-    above.append(_list(map(with_code, _checks(state, proposal, evidence, unseen))))
+    if outline.reason:
+        above.append(f"> {as_text(outline.reason)}")
+    above.append(_list(map(with_code, _checks(outline, unseen))))
     if evidence is not None and (routine := [finding for finding in evidence.findings if finding.is_routine]):
         heading = f"{checklist.PASSED} {count_passed(len(routine))}"
         above += _fold(heading, [finding.marked("terminal") for finding in routine])
@@ -144,6 +147,11 @@ def _with_tag(stretch: Stretch, tag: str) -> str:
     return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
 
 
+def _alert(alert: Alert) -> Iterator[str]:
+    yield f"{checklist.WARNING} **{as_text(alert['headline'])}**"
+    yield _list(map(as_text, alert["details"]))
+
+
 def _test(report: CaseReport) -> Iterator[str]:
     yield f"**{as_text(report['headline'])}** {as_text(report['about'])}".rstrip()
     if report["rows"]:
@@ -162,8 +170,8 @@ def _verdict(evidence: Evidence) -> str:
     return "\n\n".join(filter(None, lines))
 
 
-def _checks(state: RunState, proposal: Proposal, evidence: Evidence | None, unseen: Sequence[str]) -> Iterator[str]:
-    note = objective_note(state, proposal)
+def _checks(outline: Outline, unseen: Sequence[str]) -> Iterator[str]:
+    proposal, evidence, note = outline.proposal, outline.evidence, outline.objective
     warnings = [note.text, *unseen] if note is not None and note.warns else unseen
     yield from (f"{checklist.WARNING} {text}" for text in warnings)
     yield from (f"{checklist.FAILED} {check.message}" for check in proposal.checks if not check.ok)
@@ -171,7 +179,7 @@ def _checks(state: RunState, proposal: Proposal, evidence: Evidence | None, unse
         yield from (finding.marked("terminal") for finding in evidence.findings if not finding.is_routine)
     elif proposal.fix is not None:
         yield from proposal.fix.finding_lines("terminal")
-    elif state.queue is None:
+    elif outline.state.queue is None:
         yield from (f"{checklist.PASSED} {check.message or check.rule}" for check in proposal.checks if check.ok)
 
 

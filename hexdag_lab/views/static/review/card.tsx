@@ -5,6 +5,7 @@ import { useRef, useState } from "preact/hooks";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
+import { Alerts } from "./alerts.tsx";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { Tested } from "./case_test.tsx";
 import { Barred, Link } from "./controls.tsx";
@@ -70,6 +71,7 @@ function Whole({ card, acts, deciding, open }: FormProps) {
           {card.renewable && " · expired"}
           {open && [" · ", <Link act={open}>Review</Link>]}
         </p>
+        <Alerts card={card} />
         <Tested card={card} acts={acts} />
         <OfStudy card={card} />
         <Notes texts={card.thread} tone="dim" />
@@ -115,6 +117,7 @@ function Compact({ card, acts, deciding, open }: FormProps) {
             {card.by}
             {card.reason && `: “${card.reason}”`} · {card.file || card.run_label} <Waits card={card} />
           </p>
+          <Alerts card={card} />
           <Objective card={card} />
           <OfStudy card={card} />
         </div>
@@ -195,6 +198,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {card.why && card.decided_by !== "checks" && ` · ${card.why}`}
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
+      <Alerts card={card} />
       {opened && <Tested card={card} acts={acts} />}
       <OfStudy card={card} />
       <Notes texts={card.thread} tone="dim" />

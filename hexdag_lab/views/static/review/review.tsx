@@ -5,6 +5,7 @@ import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
+import { Alerts } from "./alerts.tsx";
 import { Tested } from "./case_test.tsx";
 import { Choices } from "./choices.tsx";
 import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
@@ -72,6 +73,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
       <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
         <Heading card={card} data={data} to={to} />
         <div class="panels">
+          <Alerts card={card} />
           <Scores card={card} />
           {data.choices && <Choices of={data.choices} proposal={card.id} acts={actAndFollow} />}
           <Advice card={card} />

@@ -1,0 +1,19 @@
+"""`Alert`: a fact that a card begins with, because it could change the vote."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+
+class Alert(TypedDict):
+    """A headline with its details, as plain text.
+
+    Code and tests go by `kind`, such as "approvals", and never by the wording."""
+
+    kind: str
+    tone: Literal["warn", "bad"]
+    headline: str
+    details: Sequence[str]

@@ -1,0 +1,84 @@
+"""The outline of a proposal's card: what a voter reads before the diff and the votes.
+
+The screen, a saved notebook, the terminal, Markdown and an agent's prompt are all drawn from it, so they agree. The
+properties of `Outline` are in the order of reading. To put a new fact at the top of all cards, write a function that
+returns an `Alert`, and list it in `ALERTS`. A smaller remark belongs in `standing.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.studies.opening import evidence_now, handover, study_terms_in
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.studies.terms import StudyTerms
+
+from .alert import Alert
+from .case_report import CaseReport, case_report
+from .checklist import reason_of
+from .review import ObjectiveNote, objective_note
+from .standing import rival_notes, standing, thread_lines
+
+#: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
+ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = ()
+
+
+@dataclass(frozen=True)
+class Outline:
+    """The sections of a card, as `viewer` may see them. Each is computed when it is first read.
+
+    A proposal has at most one of `test`, `terms` and `evidence`."""
+
+    state: RunState
+    proposal: Proposal
+    viewer: str = ""
+
+    @cached_property
+    def alerts(self) -> tuple[Alert, ...]:
+        """What a voter must not miss. Every card begins with these."""
+        found = (rule(self.state, self.proposal) for rule in ALERTS)
+        return tuple(alert for alert in found if alert is not None)
+
+    @cached_property
+    def test(self) -> CaseReport | None:
+        """How a change of a queue has done on past cases."""
+        return case_report(self.state, self.proposal)
+
+    @cached_property
+    def terms(self) -> StudyTerms | None:
+        """What an approval allows, if the proposal opens a study."""
+        return study_terms_in(self.state, self.proposal)
+
+    @cached_property
+    def evidence(self) -> Evidence | None:
+        """What was measured, if a study has made the proposal."""
+        return evidence_now(self.state, self.proposal)
+
+    @cached_property
+    def handover(self) -> str:
+        """Which of that study's results an approval takes over."""
+        return handover(self.state, self.proposal)
+
+    @cached_property
+    def thread(self) -> tuple[str, ...]:
+        """The earlier revisions and the requests for changes to them, the oldest first."""
+        return thread_lines(self.state, self.proposal, self.viewer)
+
+    @cached_property
+    def reason(self) -> str:
+        """The proposer's own words. They are untrusted, so each medium quotes them in its own way."""
+        return reason_of(self.state, self.proposal)
+
+    @cached_property
+    def objective(self) -> ObjectiveNote | None:
+        """How the change touches the run's objective."""
+        return objective_note(self.state, self.proposal)
+
+    @cached_property
+    def standing(self) -> tuple[str, ...]:
+        """What the proposal waits for, how newer versions affect it, and its rivals."""
+        return (*standing(self.state, self.proposal, self.viewer), *rival_notes(self.state, self.proposal))
