@@ -15,7 +15,7 @@ from tests.judge.plain_files.samples import write_rows
 from tests.judge.plain_files.test_bases import git
 
 ROOT = Path(__file__).parents[2]
-WORKFLOW = re.search(r"```yaml shown.*\n((?s:.*?))```", (ROOT / "docs/check.md").read_text())[1]
+WORKFLOW = re.search(r"```yaml shown.*\n((?s:.*?))```", (ROOT / "docs/judge/check.md").read_text())[1]
 TRAIN = """\
 import pandas as pd
 from sklearn.metrics import accuracy_score

@@ -1,6 +1,6 @@
 """The documentation tells the truth: links lead somewhere, names exist, tables are the code's, programs run as printed.
 
-In a page of the manual (docs/*.md) each section, from one `##` to the next, is a program by itself, so that a reader
+In a page of the manual (in docs) each section, from one `##` to the next, is a program by itself, so that a reader
 can begin anywhere. Its ```python blocks run in order in one namespace, in an empty folder; a block that begins with
 `# file: NAME` is written to that file instead. ```python cell blocks are the cells of `notebook.ipynb`. README.md is
 one program. ```sh run is a command that must succeed, ```sh background one that is started (and awaited, if it names a
@@ -31,12 +31,13 @@ import pytest
 ROOT = Path(__file__).parents[2]
 BENCHMARKS = ROOT / "tests" / "benchmarks" / "README.md"
 PAGES = sorted([*ROOT.glob("*.md"), BENCHMARKS, *(ROOT / "docs").rglob("*.md")])
-MANUAL = sorted((ROOT / "docs").glob("*.md"))
+MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
-NAMED = [ARCHITECTURE, ROOT / "CONTRIBUTING.md"]
+JUDGE_ARCHITECTURE = ROOT / "docs" / "judge" / "architecture.md"
+NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md"]
 
 
 def name(page: Path) -> str:

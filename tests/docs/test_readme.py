@@ -102,5 +102,5 @@ def test_in_the_run_of_the_picture_the_voters_disagree_and_the_approved_step_rea
 
 
 def test_every_picture_is_on_a_page():
-    pages = README + "".join(page.read_text("utf-8") for page in ROOT.glob("docs/*.md"))
+    pages = README + "".join(page.read_text("utf-8") for page in ROOT.glob("docs/**/*.md"))
     assert [image.name for image in ROOT.glob("docs/images/*") if f"images/{image.name})" not in pages] == []

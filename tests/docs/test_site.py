@@ -160,7 +160,7 @@ def test_the_manual_uses_no_plumbing() -> None:
     ]
     assert r"\blab\.feed\b" in private
     old = "|".join([*private, *(re.escape(f"hexdag_lab.{name}") + r"\b" for name in MOVED)])
-    pages = [ROOT / "README.md", *DOCS.glob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
+    pages = [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
     assert [(page.name, use) for page in pages for use in re.findall(old, page.read_text("utf-8"))] == []
 
 
@@ -235,8 +235,8 @@ def test_the_navigation_leads_wherever_the_map_does(part: Any) -> None:
     tree = part("conf").navigation((DOCS / "index.md").read_text("utf-8"))
     captions = [line.removeprefix(":caption: ") for line in tree.splitlines() if line.startswith(":caption:")]
     assert captions == [
-        "Start", "The main way", "Graphs and runs", "Agents", "Decisions", "Notebooks and scripts", "Operation",
-        "Reference", "Development", "Tutorials",
+        "Start", "The main way", "Graphs and runs", "Agents", "Decisions", "Operation", "Reference",
+        "The judge of files", "Development", "Tutorials",
     ]  # fmt: skip
     entries = [line for line in tree.splitlines() if line.endswith((".md", ".ipynb"))]
     assert len(set(entries)) == len(entries)

@@ -27,7 +27,7 @@ from hexdag_lab.views.render.terminal import study_lines
 from hexdag_lab.views.render.terminal_verdict import print_verdict
 
 PACKAGE = Path(hx.__file__).parent
-MANUAL = (PACKAGE.parent / "docs" / "checks.md").read_text("utf-8")
+MANUAL = (PACKAGE.parent / "docs" / "judge" / "checks.md").read_text("utf-8")
 CHECKS = re.findall(r"^### `(\w+)`$", MANUAL, re.MULTILINE)
 MAKERS = {"passed", "remark", "caution", "doubt", "exposure", "failed", "not_run", "Finding"}
 ALLOW = Option("allow_columns", ("net tax",))

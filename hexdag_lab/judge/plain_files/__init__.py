@@ -1,6 +1,6 @@
 """Checks and studies of an ordinary notebook or script: `hx.check`, `hx.history` and `hx.improve`.
 
-`docs/architecture.md` follows one table through the packages. They are arranged by job, and import only downwards:
+`docs/judge/architecture.md` follows one table through the packages. They are arranged by job, and import downwards:
 
 - `reporting`, `study`: the report, and the graph of a file's study.
 - `judging` makes the folds, and compares a file with its base.
