@@ -239,7 +239,7 @@ class SimPool:
         attempt.run += 1
         attempt.inputs = self._inputs(attempt.task)
         task, run = attempt.task, attempt.run
-        if task.fence < 0:
+        if not task.kind.is_real:
             self.home.later(self.home.rng.uniform(0.1, 6.0), lambda: self._try(attempt))
             return
         if self.home.rng.random() < 0.9:

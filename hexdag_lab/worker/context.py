@@ -386,7 +386,7 @@ class RunContext:
 
     def _answered(self, ask: Ask, id_: str) -> Question:
         scope = self._scope_here()
-        if scope.calls is not None and (self.task.fence > 0 or self.task.is_rewind or self.task.is_in_test):
+        if scope.calls is not None and (self.task.kind.is_real or self.task.is_rewind or self.task.is_in_test):
             found = scope.ask(replace(ask, item=scope.calls.item), id_, ends_attempt=self._ends_at_question(scope))
         else:
             self._refuse_in_item("question", "a trial waits for nobody")

@@ -97,7 +97,7 @@ def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False)
         settings,
         world.wrap_link(functions),
         is_private=is_private,
-        notes_routes=task.fence > 0,
+        notes_routes=task.kind.is_real,
         may_wait=task.is_in_run,
     )
     calls.may_have_acted = task.effects

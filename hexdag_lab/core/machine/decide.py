@@ -12,21 +12,21 @@ from typing import Any
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.catalog import HIGH
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.runs.attempt import FIRST_TEST_FENCE
 from hexdag_lab.core.runs.budget import budget_of
-from hexdag_lab.core.runs.cases import WALKER
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.core.votes.policies.people import PersonForRisk
 
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
+from .attempt_rules import rules_for
 from .budget import budget_requests, days, item_limit
 from .case_tests import jobs
 from .case_tests import reports as job_reports
 from .case_tests.start import start_test
 from .discussion import turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
+from .lost_calls import charge_lost, may_lose_calls
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .proposals.kinds import land
@@ -35,7 +35,6 @@ from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
 from .queues import commands, polls, ratings, walkers
-from .queues import reports as case_reports
 from .queues.table import is_stage
 from .reuse import reuse
 from .state import RunState
@@ -43,7 +42,7 @@ from .step import Sign, Step, unsigned
 from .steps import reports, waits
 from .steps.inheritance import inherit
 from .studies import file_data, money, opening, requests, study
-from .trials import trial_steps, trials
+from .trials import trials
 
 
 def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
@@ -65,7 +64,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
     if state.study is not None:
         study.decide(step, message)
         if step.state.ledger.open:
-            grants.charge_lost(step, message)
+            charge_lost(step, message)
         money.charge_run(step, state)
         return step
     if not state.started and not isinstance(message, ms.StartRun | ms.StartStudy):
@@ -81,8 +80,8 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
             walkers.follow_pool(step, message)
     if isinstance(message, ms.Attach | ms.WorkerSeen):
         job_reports.follow_pool(step, message)
-    if step.state.ledger.open and grants.may_lose_calls(step, message):
-        grants.charge_lost(step, message)
+    if step.state.ledger.open and may_lose_calls(step, message):
+        charge_lost(step, message)
     waits.follow_up(step, state, message)
     if state.resting:
         _wake_if_needed(step)
@@ -94,20 +93,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
 
 
 def _route(step: Step, message: ms.Message) -> None:
-    is_of_walker = step.state.queue is not None and getattr(message, "node", "") == WALKER
-    if (fence := getattr(message, "fence", 0)) <= FIRST_TEST_FENCE:
-        job_reports.on_message(step, message, fence)
-    elif isinstance(message, ms.TryOut) and message.cases is not None:
-        start_test(step, message)
-    elif isinstance(message, ms.CallsReported) and is_of_walker:
-        case_reports.on_report(step, message)
-    elif is_of_walker and not isinstance(message, ms.COMMANDS):
-        walkers.on_message(step, message)
-    elif isinstance(message, ms.CallsReported) and message.fence < 0:
-        trial_steps.on_report(step, message)
-    elif fence < 0:
-        trials.report(step, message)
-    elif (routed := shards.route(step, message)) is not None:
+    if (routed := rules_for(message).route(step, message)) is not None:
         _HANDLERS[type(routed)](step, routed)
 
 
@@ -210,6 +196,13 @@ def _attach(step: Step, m: ms.Attach) -> None:
     if unused:
         step.emit(ev.ResultsLost, nodes=unused)
     return step.reply(step.state.run)
+
+
+def _try_out(step: Step, m: ms.TryOut) -> None:
+    if m.cases is None:
+        trials.try_out(step, m)
+    else:
+        start_test(step, m)
 
 
 def _pause(step: Step, m: ms.Pause) -> None:
@@ -348,7 +341,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.AnswerQuestion: questions.answer,
     ms.TellAgent: turns.tell,
     ms.Replied: turns.replied,
-    ms.TryOut: trials.try_out,
+    ms.TryOut: _try_out,
     ms.StartStudy: study.start,
     ms.ProposeFinding: proposals.propose_finding,
     ms.SubmitExperiment: _no_study,

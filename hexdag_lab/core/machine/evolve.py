@@ -12,6 +12,7 @@ from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.proposals.turn import Discussion
+from hexdag_lab.core.runs.attempt_kind import fence_for_trial
 from hexdag_lab.core.runs.budget import begin_day, budget_of
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import ranked
@@ -449,7 +450,7 @@ def _with_question(state: RunState, question: Question) -> RunState:
 
 def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
     state = signature_used(state, e.by, e.proof)
-    waiting = {name: Tried(NodeState.WAITING, -(e.seq * 100_000 + place)) for place, name in enumerate(e.nodes)}
+    waiting = {name: Tried(NodeState.WAITING, fence_for_trial(e.seq, place)) for place, name in enumerate(e.nodes)}
     trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
     plan = e.plan or WHOLE_PROPOSAL
     change = state.proposals[e.proposal].changeset if plan.changeset is None else plan.changeset

@@ -9,6 +9,7 @@ from hexdag_lab.core.base.canon import hash_of
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.dag.changeset import Changeset
 
+from .attempt_kind import AttemptKind
 from .dry_run import DryRun
 from .files import Site
 from .items import Each
@@ -17,8 +18,6 @@ from .run import Bookmark, Failure
 from .sandbox import Confined
 from .steps import EarlierSteps
 from .value import Kept
-
-FIRST_TEST_FENCE = -(2**60)  #: the jobs of tests count down from here, far below the attempts of trials
 
 AttemptId = tuple[str, str, int]
 """Identifies an attempt: run, node and fence."""
@@ -46,8 +45,12 @@ class Input(NamedTuple):
 @wide
 class Task(NamedTuple):
     """One attempt. `fence` rises with each submission of the node, and only the result of the latest one counts.
-    `attempt` is the number for display: 1, plus one for each attempt that ended without a result."""
+    `attempt` is the number for display: 1, plus one for each attempt that ended without a result.
 
+    The fields are grouped by the `kind` that uses them. They stay flat, because users' own pools read them.
+    """
+
+    # -- Every kind: which attempt it is, and what it runs
     run: str
     node: str
     fence: int
@@ -60,50 +63,71 @@ class Task(NamedTuple):
     requires: frozenset[str] = frozenset()
     timeout: float | None = None
     durable: bool | None = None
-    priority: int = 0
-    label: str = ""  # the function's name, by which Dask learns durations
-    saved: Kept | None = None
-    decision: str | None = None
-    decisions: Any = None  # FrozenDict: proposal -> its decision
-    proposer: str = ""  # the agent in whose name ctx.propose proposes
+    first_fence: int = 0  # of its run, which tells that from a deleted run with the same id
     positional: tuple[str, ...] = ()
     collector: str | None = None
-    runs: str | None = None  # for a node that is assigned to an agent: the agent's function, which runs instead
-    worker: str = ""  # the preferred worker; empty: any
-    leaves: str = ""  # the worker to avoid, if there is another one that can run it
-    effects: bool = False  # it has side effects, so the pool must not repeat it
-    failure: Failure | None = None  # call `on_error` with it, in place of the function
-    answers: Any = None  # FrozenDict: question -> its answer as JSON text; None: the node's default counts
-    sample: bool = False  # run on a sample of the inputs, if the node has one
-    shares: bool = False  # the pool may bundle it with others in one Dask task
-    questions: tuple[Any, ...] = ()  # the `Question` of each answer, oldest first
-    proposals: tuple[tuple[int, bytes], ...] = ()  # the node's earlier proposals without a key: number and content
-    bookmark: Bookmark | None = None  # of `saved`
     files: tuple[str, ...] = ()  # those that the node declares
     site: Site | None = None  # where the lab is; None: files are not watched
-    in_notebook: bool = False  # its output is recorded for a cell
-    confined: Confined | None = None  # its code belongs to a study, and nobody has approved it
-    spending: Spending | None = None  # of the agent that runs it
-    first_fence: int = 0  # of its run, which tells that from a deleted run with the same id
-    memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other
-    each: Each | None = None  # for a map
     calls: CallSettings | None = None  # None: the defaults
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
-    is_exclusive: bool = False  # it holds a lease
-    is_rewind: bool = False
-    recordings: tuple[Any, ...] = ()  # in a test, the `CaseRecording` of each case, which the leader adds
-    proposed_in: int = 0  # the number of the test whose proposed side it runs
-    avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
-    goal: str = ""  # of the run, if an agent runs the node
     dry_run: DryRun | None = None  # None: its run is real
-    stages: tuple[StageTask, ...] = ()  # of a walker, which runs the cases of a queue
-    stage_codes: tuple[bytes, ...] = ()  # their code, which the leader adds
+
+    # -- Every kind: where and when the pool runs it
+    priority: int = 0
+    label: str = ""  # the function's name, by which Dask learns durations
+    worker: str = ""  # the preferred worker; empty: any
+    leaves: str = ""  # the worker to avoid, if there is another one that can run it
+    avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
+    memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other
+    shares: bool = False  # the pool may bundle it with others in one Dask task
+    effects: bool = False  # it has side effects, so the pool must not repeat it
+    is_exclusive: bool = False  # it holds a lease
+
+    # -- A node, also in a trial or a test: how it runs
+    each: Each | None = None  # for a map
+    failure: Failure | None = None  # call `on_error` with it, in place of the function
+    in_notebook: bool = False  # its output is recorded for a cell
     is_source: bool = False  # its result has the cases of a queue
+
+    # -- A node: what its earlier attempts have left
+    saved: Kept | None = None
+    bookmark: Bookmark | None = None  # of `saved`
+    decision: str | None = None
+    decisions: Any = None  # FrozenDict: proposal -> its decision
+    proposals: tuple[tuple[int, bytes], ...] = ()  # the node's earlier proposals without a key: number and content
+    answers: Any = None  # FrozenDict: question -> its answer as JSON text; None: the node's default counts
+    questions: tuple[Any, ...] = ()  # the `Question` of each answer, oldest first
+
+    # -- A node: its agent
+    proposer: str = ""  # the agent in whose name ctx.propose proposes
+    runs: str | None = None  # for a node that is assigned to an agent: the agent's function, which runs instead
+    spending: Spending | None = None  # of the agent that runs it
+    goal: str = ""  # of the run, if an agent runs the node
+
+    # -- A node of a study
+    confined: Confined | None = None  # its code belongs to a study, and nobody has approved it
+
+    # -- A walker, also in a test
+    stages: tuple[StageTask, ...] = ()  # through which it takes the cases
+    stage_codes: tuple[bytes, ...] = ()  # their code, which the leader adds
+
+    # -- A trial
+    sample: bool = False  # run on a sample of the inputs, if the node has one
+    is_rewind: bool = False
+
+    # -- A test
+    recordings: tuple[Any, ...] = ()  # the `CaseRecording` of each case, which the leader adds
+    proposed_in: int = 0  # the number of the test whose proposed side it runs
 
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""
         return self.run, self.node, self.fence
+
+    @property
+    def kind(self) -> AttemptKind:
+        """What the attempt is for."""
+        return AttemptKind.of(self.node, self.fence)
 
     @property
     def is_shard(self) -> bool:
@@ -115,7 +139,7 @@ class Task(NamedTuple):
     @property
     def is_in_test(self) -> bool:
         """Whether it belongs to the test of a proposal on past cases."""
-        return self.fence <= FIRST_TEST_FENCE
+        return self.kind.is_test
 
     @property
     def pinned_version(self) -> int:
@@ -125,7 +149,7 @@ class Task(NamedTuple):
     @property
     def is_in_run(self) -> bool:
         """Whether it belongs to a run, and not to a trial or a study."""
-        return self.fence > 0 and self.confined is None
+        return self.kind.is_real and self.confined is None
 
 
 class StageTask(NamedTuple):

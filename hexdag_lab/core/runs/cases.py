@@ -19,7 +19,6 @@ from .failure import Failure
 from .shards import MAX_LOSSES
 from .value import Kept
 
-WALKER = "(cases)"  #: stands for the node in a walker's task and reports; no node can have this name
 KILLS_WORKERS = Failure(
     "AttemptLost",
     f"its worker has died {MAX_LOSSES} times while it ran, also when it ran alone; "

@@ -19,6 +19,7 @@ from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.base.wording import dollars as dollars
 from hexdag_lab.core.dag.options import exact
 
+from .attempt_kind import WALKER, AttemptKind
 from .cases import CaseLeases, WalkerReport
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
@@ -336,6 +337,11 @@ class CallSource:
     experiment: str = ""
     fit: str = ""
     is_walker: bool = False
+
+    @property
+    def kind(self) -> AttemptKind:
+        """The kind of its attempt. An agent's call counts as a node's."""
+        return AttemptKind.of(WALKER if self.is_walker else self.node, self.fence)
 
     @property
     def account(self) -> str:

@@ -21,6 +21,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.files import Site
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.surroundings import RunNotice
@@ -529,7 +530,8 @@ class Controller:
         if isinstance(message, ms.CallsReported):
             rec = batch.state(item.run).nodes.get(message.node)
             is_map = rec is not None and rec.items.total is not None
-            if is_map or message.report.of_map or message.report.pace or message.fence < 0:  # the last is a trial
+            is_real = AttemptKind.of(message.node, message.fence).is_real
+            if is_map or message.report.of_map or message.report.pace or not is_real:
                 message = self._paces.with_reply(message, time.monotonic())
         rested = batch.state(item.run).resting
         batch.apply(item.run, message, item)

@@ -46,7 +46,7 @@ class DeskPool(SimPool):
 
     def _start(self, attempt: Attempt, worker: str) -> None:
         super()._start(attempt, worker)
-        if attempt.task.fence > 0:  # it takes the same way as the steps, which do not overtake it
+        if attempt.task.kind.is_real:  # it takes the same way as the steps, which do not overtake it
             self.home.tell(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
 
     def _finish(self, attempt: Attempt, run: int, seconds: float) -> None:

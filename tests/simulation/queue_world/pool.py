@@ -6,7 +6,8 @@ from functools import partial
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.runs.cases import WALKER, CaseLeases, CaseRecord, StageEnd, StageResult, WalkerReport
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
+from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, StageEnd, StageResult, WalkerReport
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.steps import StepEnd, StepIntent, StepPlace, StepReport, Wake
@@ -166,7 +167,7 @@ class QueuePool(DeskPool):
         yield 0.1
 
     def _start(self, attempt, worker):
-        if attempt.task.node != WALKER:
+        if attempt.task.kind is not AttemptKind.WALKER:
             super()._start(attempt, worker)
             return
         attempt.state, attempt.worker = "running", worker

@@ -26,7 +26,7 @@ _FIX = "to allow more, call raise_budget(item=…) and then retry()"
 
 
 def _limit_for(state: RunState, source: CallSource) -> Fraction | None:
-    if state.budget is None or source.item is None or source.fence < 0:
+    if state.budget is None or source.item is None or not source.kind.is_real:
         return None
     return state.budget.item
 

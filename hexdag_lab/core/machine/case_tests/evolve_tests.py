@@ -8,7 +8,7 @@ from typing import Any
 
 from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.attempt import FIRST_TEST_FENCE
+from hexdag_lab.core.runs.attempt_kind import fence_for_test
 from hexdag_lab.core.runs.model_calls import FREE
 
 from . import events as ev
@@ -48,7 +48,7 @@ def _is_needed(state: RunState, test: PastCaseTest) -> bool:
 def _job_changed(state: RunState, e: ev.CaseJobChanged) -> RunState:
     test = state.case_tests.latest(e.test)
     if e.change == "submitted":
-        fence = FIRST_TEST_FENCE - state.fence - e.seq
+        fence = fence_for_test(state.fence, e.seq)
         return _with_test(state, test._replace(job=CaseJob(e.task, fence, e.side, e.keys)))
     assert test.job is not None
     job = test.job

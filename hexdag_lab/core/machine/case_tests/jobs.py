@@ -21,8 +21,9 @@ from hexdag_lab.core.machine.steps.record import StepRecord
 from hexdag_lab.core.machine.trials.record import WHOLE_PROPOSAL
 from hexdag_lab.core.machine.trials.trials import state_if_applied
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.attempt_kind import WALKER, AttemptKind
 from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide
-from hexdag_lab.core.runs.cases import KILLS_WORKERS, WALKER
+from hexdag_lab.core.runs.cases import KILLS_WORKERS
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.model_calls import FREE, CallSettings
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
@@ -156,7 +157,8 @@ def _submit(step: Step, proposal: str, then: RunState, node: str, side: CaseSide
     keys = tuple(case.key for case in cases)
     step.emit(ev.CaseJobChanged, test=proposal, change="submitted", task=node, side=side, keys=keys)
     test = step.state.case_tests.latest(proposal)
-    if node == WALKER:
+    assert test.job is not None
+    if test.job.kind is AttemptKind.TEST_WALKER:
         task = walker_task(then, Walker(0, then.version, step.at))
     else:  # without the real node's attempts and steps, which the proposed one must not continue
         task = task_of(then._replace(nodes=then.nodes.set(node, NodeRecord()), steps=StepRecord()), node)

@@ -10,7 +10,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.model_calls.amounts import amount_of
 from hexdag_lab.core.machine.step import Step
-from hexdag_lab.core.runs.cases import WALKER
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReport, Grants, dollars
 from hexdag_lab.core.runs.worker import WorkerState
 
@@ -33,7 +33,7 @@ def on_message(step: Step, m: ms.Message, fence: int) -> None:
 
 
 def _follow_job(step: Step, proposal: str, job: CaseJob, m: ms.Message) -> None:
-    what = f"the {job.side} version" if job.node == WALKER else f"the proposed {job.node}"
+    what = f"the {job.side} version" if job.kind is AttemptKind.TEST_WALKER else f"the proposed {job.node}"
     match m:
         case ms.Started() if not job.worker:
             step.emit(ev.CaseJobChanged, test=proposal, change="started", worker=m.worker)
@@ -48,14 +48,14 @@ def _follow_job(step: Step, proposal: str, job: CaseJob, m: ms.Message) -> None:
             end_job(step, proposal, "made")
         case ms.Failed():
             end_test(step, proposal, f"{what} cannot run: {m.failure}")
-        case ms.Suspended() if job.node != WALKER:
+        case ms.Suspended() if job.kind is AttemptKind.TEST_NODE:
             end_test(step, proposal, f"{what} cannot run: {m.lacks_money or 'it waits for people or agents'}")
         case ms.Suspended() | ms.Unbegun() | ms.Lost():
             _lose(step, proposal, job)
 
 
 def _lose(step: Step, proposal: str, job: CaseJob) -> None:
-    if job.node == WALKER:
+    if job.kind is AttemptKind.TEST_WALKER:
         end_job(step, proposal, "lost" if job.keys else "ended")
     else:
         end_test(step, proposal, f"the worker of the proposed {job.node} was lost")

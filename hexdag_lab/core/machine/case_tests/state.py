@@ -8,6 +8,7 @@ from typing import NamedTuple
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
 from hexdag_lab.core.runs.model_calls import FREE
 from hexdag_lab.core.runs.value import Kept
@@ -82,6 +83,10 @@ class CaseJob(NamedTuple):
     keys: tuple[str, ...]
     worker: str = ""
     reserved: FrozenDict[Fraction] = FrozenDict()
+
+    @property
+    def kind(self) -> AttemptKind:
+        return AttemptKind.of(self.node, self.fence)
 
 
 class PastCaseTest(NamedTuple):

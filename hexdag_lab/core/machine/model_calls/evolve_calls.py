@@ -16,6 +16,7 @@ from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.unmarked_tools import note_unmarked
 from hexdag_lab.core.machine.trials.evolve_record import note_call_in_trial
 from hexdag_lab.core.runs.agent_calls import CallOutcome
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
 from hexdag_lab.core.runs.steps import StepPlace
 
@@ -79,7 +80,7 @@ def _release(state: RunState, id_: str) -> RunState:
 def _count(state: RunState, entry: CallEntry, times: int) -> RunState:
     account = state.ledger.account(entry.source.account)
     account = account._replace(totals=account.totals.plus(entry.receipt, times))
-    if entry.source.fence < 0:
+    if not entry.source.kind.is_real:
         account = account._replace(outside_pass=account.outside_pass.plus(entry.receipt, times))
     state = _with_account(state, entry.source.account, account)
     if entry.source.item is not None:
@@ -139,7 +140,7 @@ def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCal
     if reservation.key and e.call.is_replayable:
         answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures, origin)
         state = state._replace(ledger=state.ledger._replace(answers=answers.set(reservation.key, answer)))
-    if reservation.source.fence < 0:
+    if reservation.source.kind is AttemptKind.TRIAL:
         return note_call_in_trial(state, reservation)
     return _note_step(state, reservation, e.call, origin, e.at)
 

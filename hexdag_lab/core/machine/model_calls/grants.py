@@ -18,12 +18,11 @@ from hexdag_lab.core.machine.budget.item_limit import stop_for_item
 from hexdag_lab.core.machine.budget.limits import Purse
 from hexdag_lab.core.machine.proposals.advice import reviewer_seats
 from hexdag_lab.core.machine.queues.retries import replay_in_order
-from hexdag_lab.core.machine.queues.table import leased_case, queue_of, version_at
+from hexdag_lab.core.machine.queues.table import leased_case, version_at
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.passes import ScopePass, code_of, short_digest, stamp_of
 from hexdag_lab.core.machine.steps.replay_rules import RULES, RestartCounts, restart_between
-from hexdag_lab.core.machine.steps.replies import ROUTINE
 from hexdag_lab.core.machine.trials.rewind import RewoundPass
 from hexdag_lab.core.runs.model_calls import (
     AGAIN,
@@ -37,8 +36,6 @@ from hexdag_lab.core.runs.model_calls import (
     ModelRoute,
     dollars,
 )
-from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.runs.worker import WorkerState
 
 from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
@@ -198,7 +195,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if isinstance(fitted, CallGrant):
             grants.append(fitted)
             continue
-        if is_limited or intent.agent or source.fence < 0 or (source.is_walker and fitted.replays):
+        if is_limited or intent.agent or not source.kind.is_real or (source.is_walker and fitted.replays):
             # Otherwise no later intent depends on it.
             state = reserve(state, fitted)
         reservations.append(fitted)
@@ -279,7 +276,7 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     reservation = _with_key(state, reservation, intent)
     if intent.old_step and not source.is_walker and reservation.key not in state.ledger.answers:
         reservation = _with_old_key(state, reservation, intent) or reservation
-    if source.fence < 0 and (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
+    if (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
         return rewound.reservation_for(reservation)
     if source.is_walker and not intent.is_fresh and (replayed := replay_in_order(state, reservation, now)) is not None:
         return replayed
@@ -343,44 +340,12 @@ def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRou
 # -- lost answers
 
 
-def may_lose_calls(step: Step, m: ms.Message) -> bool:
-    """Whether an attempt may have ended."""
-    if isinstance(m, ms.Attach | ms.WorkerSeen):
-        return True
-    return not all(isinstance(event, ROUTINE) for event in step.events)
-
-
-def charge_lost(step: Step, m: ms.Message) -> None:
-    """Charge the reservations of calls that nobody will report, so that no other call waits for them."""
-    for reservation in step.state.ledger.open.values():
-        if not _is_lost(step, reservation, m):
-            continue
-        if reservation.is_queued:
-            step.emit(ev.CallsReserved, released=(reservation.id,))
-        else:
-            price = reservation.amount
-            receipt = CallReceipt(reservation.id, reservation.model, reservation.host, price=price, error=LOST)
-            receipt = replace(receipt, is_estimate=bool(price), replayed=bool(reservation.replays))
-            _record(step, reservation, receipt, is_lost=True)
-
-
-def _is_lost(step: Step, reservation: CallReservation, m: ms.Message) -> bool:
-    state, source = step.state, reservation.source
-    if isinstance(m, ms.Attach):
-        return True
-    if not source.node:
-        return step.at >= reservation.due
-    if isinstance(m, ms.WorkerSeen) and m.worker == source.worker:
-        return m.state in (WorkerState.FAILED, WorkerState.GONE)
-    if source.is_walker:
-        return str(source.fence) not in queue_of(state).walkers
-    if state.study is not None:
-        is_repeat = isinstance(m, ms.Started) and m.fence == source.fence
-        return is_repeat or str(source.fence) not in state.study.running
-    if source.fence < 0:
-        tried = (each for trial in state.trials.values() for each in trial.nodes.values())
-        return not any(each.fence == source.fence and each.state is NodeState.RUNNING for each in tried)
-    rec = state.nodes.get(source.node)
-    if rec is not None and rec.spread is not None and not rec.runs_on(source.worker):
-        return True
-    return rec is None or not rec.submitted or (rec.fence, rec.started) != (source.fence, source.start)
+def record_lost(step: Step, reservation: CallReservation) -> None:
+    """Charge a call that nobody will report with what it has reserved, unless it was never sent."""
+    if reservation.is_queued:
+        step.emit(ev.CallsReserved, released=(reservation.id,))
+    else:
+        price = reservation.amount
+        receipt = CallReceipt(reservation.id, reservation.model, reservation.host, price=price, error=LOST)
+        receipt = replace(receipt, is_estimate=bool(price), replayed=bool(reservation.replays))
+        _record(step, reservation, receipt, is_lost=True)

@@ -49,7 +49,7 @@ def pass_of_attempt(ledger: CallLedger, fence: int) -> NodePass:
 def pass_of_result(ledger: CallLedger, node: str, rec: NodeRecord) -> NodePass:
     """Return the calls behind a result in a run. Those of a map may be spread over several attempts."""
     own = (entry for entry in ledger.entries.values() if entry.source.node == node)
-    entries = _in_order(entry for entry in own if 0 <= entry.source.fence <= rec.fence)
+    entries = _in_order(entry for entry in own if entry.source.kind.is_real and entry.source.fence <= rec.fence)
     answered = NodePass(entries).answered[-rec.calls.calls :] if rec.calls.calls else []
     first_fence = min((entry.source.fence for entry in answered), default=rec.fence)
     return NodePass([entry for entry in entries if entry.source.fence >= first_fence])

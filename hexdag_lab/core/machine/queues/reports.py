@@ -16,7 +16,8 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps import waits
 from hexdag_lab.core.machine.steps.announced import REPLACED, drop, is_decided
 from hexdag_lab.core.machine.steps.reports import decide_step, record_outcomes
-from hexdag_lab.core.runs.cases import WALKER, CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
+from hexdag_lab.core.runs.attempt_kind import WALKER
+from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent, Wake
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.step import Step
-from hexdag_lab.core.runs.cases import WALKER
+from hexdag_lab.core.runs.attempt_kind import WALKER
 from hexdag_lab.core.runs.steps import Wake
 
 from .state import Walker

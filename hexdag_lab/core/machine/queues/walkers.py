@@ -15,7 +15,8 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.record import StepRecord
 from hexdag_lab.core.machine.steps.waits import end_step
 from hexdag_lab.core.runs.attempt import Input, StageTask, Task
-from hexdag_lab.core.runs.cases import KILLS_WORKERS, WALKER
+from hexdag_lab.core.runs.attempt_kind import WALKER
+from hexdag_lab.core.runs.cases import KILLS_WORKERS
 from hexdag_lab.core.runs.items import Each
 from hexdag_lab.core.runs.run import Failure, NodeRecord
 from hexdag_lab.core.runs.shards import MAX_LOSSES, ShardRole

@@ -5,6 +5,7 @@ from __future__ import annotations
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import ScopeRecord
+from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.items import NO_ITEMS
 from hexdag_lab.core.runs.model_calls import CallReservation
 from hexdag_lab.core.runs.steps import StepPlace
@@ -14,7 +15,7 @@ from .record import TrialRecord
 
 def trial_of(state: RunState, node: str, fence: int) -> str | None:
     """Return the id of the trial that an attempt belongs to."""
-    if fence >= 0:
+    if AttemptKind.of(node, fence) is not AttemptKind.TRIAL:
         return None
     found = (id_ for id_, trial in state.trials.items() if node in trial.nodes and trial.nodes[node].fence == fence)
     return next(found, None)

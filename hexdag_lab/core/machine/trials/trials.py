@@ -2,8 +2,8 @@
 used.
 
 The run with the proposal applied is a state like any other: the run's own, with one more version. A node is tried when
-it would be ready there. Its attempt has a fence below 0, so that its reports do not count for a node of the run. If the
-proposal is applied, and a node would get the same inputs as in its trial, the trial's result is used.
+it would be ready there. Its attempt is of a kind of its own, so its reports do not count for a node of the run. If
+the proposal is applied, and a node would get the same inputs as in its trial, the trial's result is used.
 """
 
 from __future__ import annotations
