@@ -104,7 +104,7 @@ class AssistantView:
             value = read(node, record.fence, result)
         except (HexdagError, OSError):  # it was pruned, and its preview is all that is left
             return ""
-        if preview_of(value).text != self.preview(node).text:  # her own `preview=` decides what is shown
+        if preview_of(value).text != self.preview(node).text:  # the user's own `preview=` decides what is shown
             return ""
         value = masked_data("", value, environment_secrets())
         return value if isinstance(value, str) else repr(value)

@@ -19,11 +19,11 @@ from .follow import FRAME
 from .questions import typed_answer
 
 PROMPT = "Press Enter to go on. "
-PROMPT_ROWS = 2  #: for that prompt or a question, and for the row to which her Enter leads
+PROMPT_ROWS = 2  #: for that prompt or a question, and for the row to which pressing Enter leads
 
 
 class DemoPager:
-    """Counts the rows since her last answer. Unless it `waits`, it only prints."""
+    """Counts the rows since the user's last answer. Unless it `waits`, it only prints."""
 
     def __init__(self, console: Console, *, waits: bool) -> None:
         self.console = console
@@ -64,7 +64,7 @@ class DemoPager:
         return state
 
     def mark_as_read(self) -> None:
-        """Note that she has answered a question, or has had time to read."""
+        """Note that the user has answered a question, or has had time to read."""
         self._unread_rows = 0
 
     def _count_rows(self, line: str) -> int:

@@ -54,7 +54,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
             study.follow()
             address = "" if dashboard is None else dashboard.address()
             dashboard = dashboard if address else None
-            # Only the built-in agents' code, which is part of this package, is approved without her.
+            # Only the built-in agents' code, which is part of this package, is approved without asking the user.
             is_scripted = modeller is None and (options.yes or not (asks or address))
             study.decide(address, asks=asks, is_scripted=is_scripted)
             _print_history(lab, file, pager)

@@ -59,7 +59,7 @@ class DemoStudy:
         pager.heading(f"3. Agents try to improve it (hexdag-lab improve {file})")
         agents = default_agents(options.seed) if modeller is None else [modeller]
         goal = "" if modeller is None else GOAL  # the built-in agents cannot read one
-        lab.policy = POLICY  # only now, since she alone has decided on the fix
+        lab.policy = POLICY  # only now, since the user alone has decided on the fix
         voters = reviewers()
         for voter in voters:
             lab.add_agent(voter)
@@ -81,12 +81,12 @@ class DemoStudy:
         self.pager.mark_as_read()  # they came one by one
 
     def decide(self, address: str, *, asks: bool, is_scripted: bool) -> None:
-        """Show the proposal and its votes, get her ballot, and pull the change if it is approved.
+        """Show the proposal and its votes, get the user's ballot, and pull the change if it is approved.
 
         Args:
-            address: That of the dashboard, where she can vote too; empty if there is none.
-            asks: Whether she is at the terminal.
-            is_scripted: Whether the demo approves in her place.
+            address: That of the dashboard, where the user can vote too; empty if there is none.
+            asks: Whether the user is at the terminal.
+            is_scripted: Whether the demo approves in the user's place.
         """
         person = self.lab.owner.id
         if (proposal := self.study.proposal) is None:
@@ -137,7 +137,7 @@ class DemoStudy:
                 say(console, f"{yes:.1f} of {total:.1f} approve, and two thirds are needed. You have the last word.")
 
     def _review(self, proposal: ProposalHandle, seen: str, address: str, *, asks: bool) -> None:
-        """Wait for her ballot, if there is a terminal or a dashboard to cast it."""
+        """Wait for the user's ballot, if there is a terminal or a dashboard to cast it."""
         with self.pager.step("6. You decide") as console:
             if address:
                 console.print("Review it in your browser, or answer here:" if asks else "Review it in your browser:")

@@ -28,7 +28,7 @@ NO_FIX = "None of these findings has an automatic fix."
 
 
 def has_fix(report: Report) -> bool:
-    """Run the fixed file, and return whether that has removed a finding. Without a sandbox, she is asked first."""
+    """Run the fixed file, and return whether that has removed a finding. Without a sandbox, the user is asked first."""
     checked = report.checked
     if not report.fixable:
         return False
@@ -43,7 +43,7 @@ def has_fix(report: Report) -> bool:
 
 
 def offer_fix(report: Report, file: str, store: str) -> tuple[Finding, ...]:
-    """Show the fix, and write it if she approves. Return the findings that it has removed from her `file`.
+    """Show the fix, and write it if the user approves. Return the findings that it has removed from `file`.
 
     Without a terminal it writes nothing, and prints the commands that would."""
     proposal = report.propose()
@@ -79,7 +79,7 @@ def offer_fix(report: Report, file: str, store: str) -> tuple[Finding, ...]:
 
 
 def _approve(proposal: ProposalHandle, seen: str) -> bool:
-    """Cast her vote, and return whether that has applied the fix."""
+    """Cast the user's vote, and return whether that has applied the fix."""
     if not proposal.terminal:
         proposal.vote(lab_of(run_holding(proposal)).owner.id, "approve", via="terminal", seen=seen)
     if proposal.state is ProposalState.APPROVED:

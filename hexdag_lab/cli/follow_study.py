@@ -150,7 +150,7 @@ def follow_study(
         notes = study.notes
         for note in notes[told_notes:]:
             seat = study.feed.state.seats.get(note.by)
-            if seat is not None and seat.no_foreign_code:  # it says only what she can do something about
+            if seat is not None and seat.no_foreign_code:  # it says only what the user can do something about
                 console.print(Text(safe_line(f"{note.by}: {note.text}"), "yellow"), soft_wrap=True)
         told_notes = len(notes)
         if (idle := study.idle) and idle != told_idle:

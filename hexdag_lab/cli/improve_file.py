@@ -219,7 +219,7 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
 
 
 def _mention_earlier_change(study: Study, person: str) -> None:
-    """`--again` submits the last study's change in her name before any agent starts, even if an agent found it."""
+    """`--again` submits the last study's change in the user's name before agents start, even if an agent found it."""
     experiments = study.experiments
     if experiments and experiments[0].by == person:
         text = f"{experiments[0].id} is the change that the last study proposed. It is measured again in your name."
@@ -229,7 +229,7 @@ def _mention_earlier_change(study: Study, person: str) -> None:
 def _print_report_and_plan(
     report: Report, options: StudyOptions, lab: Lab | None, *, with_reviewers: bool
 ) -> list[Finding]:
-    """Print all that she is asked to agree to. Return its warnings. Raises `Refused` if no study fits the file."""
+    """Print all that the user is asked to agree to. Return its warnings. Raises `Refused` if no study fits the file."""
     text = report.text._replace(edit=None)  # the plan has that
     if report.refusal is None or report.problems:
         print(format_rows(("Check", f"{text.headline}. {text.counts}")), flush=True)
@@ -299,7 +299,7 @@ def _next_step(checked: CheckedFile, options: argparse.Namespace) -> Literal["se
 
 
 def _has_fixed(report: Report, options: argparse.Namespace) -> bool:
-    """Offer the automatic fixes, and return whether her file has them now."""
+    """Offer the automatic fixes, and return whether the file has them now."""
     if not has_fix(report):
         print(NO_FIX)
         return False
@@ -366,7 +366,7 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         else:
             study.extend(experiments=MORE_EXPERIMENTS, seconds=SHORT_SEARCH, by=person)
         return _follow(lab, study, request, options)
-    # The question may have waited for hours, and after the pull her old code cannot be measured again.
+    # The question may have waited for hours, and after the pull the old code cannot be measured again.
     if choice is Choice.APPROVE and (why := outdated_by(study, request)) not in ("", outdated):
         print(format_rows(("Outdated", safe_line(why))))
         if not is_yes(typed_answer("Write it anyway? [y/N] ")):
@@ -406,9 +406,9 @@ def print_evidence(study: Study, proposal: ProposalHandle, console: Console, vie
 
 
 def _asked_about(proposal: ProposalHandle, file: str, cannot_read: str) -> tuple[Choice | None, str]:
-    """Ask a person at a terminal. Return her choice, and the changes that she asks for; none, if only for more time.
+    """Ask a person at a terminal. Return the choice, and the changes asked for; none, if only for more time.
 
-    `cannot_read` names the study's agents if none of them would read her request. Without a choice, the text may be
+    `cannot_read` names the study's agents if none of them would read the request. Without a choice, the text may be
     a key of `_NARROWING`."""
     if proposal.terminal:
         question = f"Write it into {file}? [y/N] "

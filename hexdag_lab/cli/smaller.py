@@ -1,4 +1,4 @@
-"""At the terminal's question, she can say that she does not know a column, or leave out parts."""
+"""At the terminal's question, the user can say that a column is not known in time, or leave out parts."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ANSWERS = {"y": True, "yes": True, "n": False, "no": False}
 
 
 def other_answers(proposal: ProposalHandle) -> str:
-    """Return the line above the question, with what she can answer besides yes."""
+    """Return the line above the question, with what the user can answer besides yes."""
     evidence = proposal.evidence
     hint = "To ask for changes, answer c."
     if evidence is not None and evidence.asked_columns:
@@ -28,7 +28,7 @@ def other_answers(proposal: ProposalHandle) -> str:
 
 
 def ask_about_columns(study: Study, proposal: ProposalHandle, person: str) -> None:
-    """Ask about each newly used or hidden column, and take out the parts of those that she does not know."""
+    """Ask about each newly used or hidden column, and take out the parts of those that the user does not know."""
     evidence = proposal.evidence
     assert evidence is not None
     questions = {column: column_question(column) for column in evidence.asked_columns}
@@ -53,7 +53,7 @@ def ask_about_columns(study: Study, proposal: ProposalHandle, person: str) -> No
 
 
 def ask_about_parts(study: Study, proposal: ProposalHandle, person: str) -> None:
-    """List the parts, and propose the rest without those that she names."""
+    """List the parts, and propose the rest without those that the user names."""
     for number, part in enumerate(proposal.parts, 1):
         print(f"{number}. {part}")
     numbers = typed_answer("Leave out which? Their numbers, or Enter for none: ").replace(",", " ").split()

@@ -32,7 +32,7 @@ def asks_for_other_limits(options: argparse.Namespace, terms: StudyTerms) -> boo
 
 
 def advice_on_limits(options: argparse.Namespace, terms: StudyTerms, *, is_open: bool) -> list[str]:
-    """Return how she gets the limits that she has asked for. Each command ends a line, so that it is easy to copy."""
+    """Return how to get the limits that were asked for. Each command ends a line, so that it is easy to copy."""
     if not is_open:  # after an approval, it cannot be extended
         return [ADD_AGAIN]
     run = parent_of(terms.id)

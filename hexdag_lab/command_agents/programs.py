@@ -78,7 +78,7 @@ PROGRAMS = {
 
 
 def with_profile(program: AgentProgram, profile: str) -> AgentProgram:
-    """Return Codex with the provider of one of her profiles; without a profile, any program as it is."""
+    """Return Codex with the provider of one of the user's profiles; without a profile, any program as it is."""
     if not profile:
         return program
     return program._replace(find_provider=partial(codex_provider, profile))

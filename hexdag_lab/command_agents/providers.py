@@ -82,7 +82,7 @@ def codex_provider(profile: str = "") -> Provider:
         fix = f"name one of {listed([*files, *tables])}" if files or tables else "create that file, or use plain codex"
         text = f"codex has no profile {profile!r}: there is no {home / (profile + _PROFILE_SUFFIX)}"
         raise Refused(text, rule="no-program", fix=fix)
-    if files and not chosen:  # she may always start Codex with --profile, and expect that provider
+    if files and not chosen:  # the user may always start Codex with --profile, and expect that provider
         hint = f"It uses no profile of yours; codex:profile={next(iter(files))} would."
         return provider._replace(description=f"{hint} {provider.description}")
     return provider

@@ -20,7 +20,7 @@ MAX_NAME_LENGTH = 40
 
 
 def add_reviewer(connection: Connection, run_id: str, name: str) -> None:
-    """Give a person a seat in a run, unless she has one. Raises `Refused` for a name that cannot review."""
+    """Give a person a seat in a run, unless they have one. Raises `Refused` for a name that cannot review."""
     if not 0 < len(name) <= MAX_NAME_LENGTH or not name.isprintable():
         text = f"a reviewer's name must have 1 to {MAX_NAME_LENGTH} printable characters"
         raise Refused(text, rule="name", fix='type one such as "marie"')
@@ -36,7 +36,7 @@ def add_reviewer(connection: Connection, run_id: str, name: str) -> None:
 
 
 def add_to_open_runs(connection: Connection, runs: Sequence[str], name: str) -> list[str]:
-    """Give a person a seat in those of some runs where she has none, and return these.
+    """Give a person a seat in those of some runs where they have none, and return these.
 
     An agent gets none, nor does somebody whose role was limited in one of the runs."""
     seats = [seat for run_id in runs if (seat := connection.read(run_id).seats.get(name))]

@@ -88,7 +88,7 @@ class TextEditor:
         state: The run.
         shipping: Loads the code that is replaced.
         offered: The owner's functions, imports and constants, also those that no node uses.
-        by_owner: Whether the owner has written the text. Only she may give her names another meaning in it.
+        by_owner: Whether the owner has written the text. Only the owner may give existing names another meaning in it.
         dag: The graph that is changed. Defaults to the run's.
         pullable: Whether the text must mean the same in the owner's file, unless it is `by_owner`.
     """
@@ -207,10 +207,10 @@ class TextEditor:
         if not self._by_owner:
             check_withheld(name, source, module, known)
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
-            hers = {key: part for (where, key), part in known.items() if where == module}
-            check_bindings(name, source, hers, nodes)
+            in_module = {key: part for (where, key), part in known.items() if where == module}
+            check_bindings(name, source, in_module, nodes)
             if self._pullable:
-                check_pullable(name, source, function.name, hers, nodes)
+                check_pullable(name, source, function.name, in_module, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)
         classes = [value.place for value in objects_in(params_of(name, values)[0])]
         others = {key: str(spec.params.get(SOURCE)) for key, spec in self._dag.nodes.items() if is_text(spec)}

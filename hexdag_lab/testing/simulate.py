@@ -31,7 +31,7 @@ DRAWN = 2_000  #: random combinations for more voters
 HISTORIES = 20  #: random histories over which the figures of a learning policy are averaged
 
 Right = tuple[bool, ...]
-"""For each voter, in order, whether she is right about a proposal."""
+"""For each voter, in order, whether that voter is right about a proposal."""
 
 
 class Voter(NamedTuple):

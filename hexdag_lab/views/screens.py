@@ -182,7 +182,7 @@ def _card_widget(proposal: ProposalHandle, *, hides: str) -> dict[str, Any]:
 def _display_inbox(inbox: InboxList) -> None:
     from .notebook.proposal_outputs import display_until_decided
 
-    handles = list(inbox)  # she may change the list
+    handles = list(inbox)  # the user may change the list
     calls = [handle for handle in handles if isinstance(handle, ProposalHandle) and handle.kind == "tool_call"]
     rest = []
     if calls and _display_approvals(calls[0]) and (unlisted := {call.id for call in calls[MAX_LISTED_CALLS:]}):
@@ -208,7 +208,7 @@ def _display_approvals(call: ProposalHandle) -> bool:
 
 
 def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str]:
-    """Return the picture of a card. That of a plain notebook's study also offers the new text of her cells."""
+    """Return the picture of a card. That of a plain notebook's study also offers the new text of its cells."""
     from .notebook.version_offers import offer_of_cells
     from .render.proposal import card_pictures
 

@@ -99,7 +99,7 @@ def _runs(options: argparse.Namespace) -> None:
         of_files = {run for history in histories for run in history.runs}
         passed = {row.id: _count_passed(lab, row) for row in rows if row.id not in of_files}
     for row in rows:
-        # A file's run has our nodes, and its versions are not those of her file.
+        # A file's run has our nodes, and its versions are not those of the user's file.
         progress = ("", "") if row.id in of_files else (f"v{row.version}", f"{passed[row.id]}/{row.nodes}")
         if row.cases is not None:
             progress = f"v{row.version}", f"{row.cases.get('done', 0):,}/{sum(row.cases.values()):,} cases"

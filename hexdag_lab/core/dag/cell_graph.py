@@ -1,4 +1,4 @@
-"""`CellGraph`: her cells as nodes, the variables between them as edges, and the waves that follow from these."""
+"""`CellGraph`: a notebook's cells as nodes, the variables between them as edges, and the resulting waves."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ class CellNode:
     Attributes:
         position: Its place in the notebook, or its first line.
         last: The last line of a block; the position again for a cell.
-        label: The number that she sees: "[9]", "cell 9" if it has not run, or "line 40".
-        title: Her heading, her comment, or its first telling line.
+        label: The number that the user sees: "[9]", "cell 9" if it has not run, or "line 40".
+        title: Its heading, its comment, or its first telling line.
         word: A word or two for it, where the title is too long.
         wave: Counts from 0. It is one more than the latest wave from which it reads a variable.
         leads_to_score: Whether the score depends on it. All cells do if there is no score.
@@ -37,7 +37,7 @@ class CellEdge:
     """What one cell leaves for another. `source` and `target` are positions.
 
     Attributes:
-        variables: Her variables and functions, and the files that the one writes and the other reads.
+        variables: The variables and functions, and the files that the one writes and the other reads.
         imports: The names that it has only imported.
     """
 

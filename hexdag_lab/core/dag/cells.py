@@ -21,7 +21,7 @@ CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text
 ANSWERS, NEW_CALLS, ROW_INPUTS = ("answers", "test_answers"), "calls", "row_inputs"
 
 Prompts = tuple[tuple[int, int], ...]
-"""By cell, the number that Jupyter shows beside it. Her screens use these; programs and agents count from the top."""
+"""By cell, the number that Jupyter shows beside it. Screens use these; programs and agents count from the top."""
 
 
 def has_regions(spec: NodeSpec | None) -> TypeGuard[NodeSpec]:
@@ -68,7 +68,7 @@ def place(file: str, first: int, last: int = 0, *, prompts: Prompts = ()) -> str
     if first in counts and last <= first:
         return f"cell [{counts[first]}]"
     if first in counts and last in counts:
-        to = "to" if counts[first] < counts[last] else "down to"  # she has run them in another order
+        to = "to" if counts[first] < counts[last] else "down to"  # they were run in another order
         return f"cells [{counts[first]}] {to} [{counts[last]}]"
     unit = "cell" if is_notebook(file) else "line"
     return f"{unit}s {first}-{last}" if last > first else f"{unit} {first}"

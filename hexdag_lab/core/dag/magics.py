@@ -147,7 +147,7 @@ def _translate_line_magics(lines: list[str]) -> ast.Module:
             return parsed("\n".join(lines))
         except SyntaxError as error:
             index = min(error.lineno or 1, len(lines)) - 1
-            if lines[index].lstrip().startswith(">>>"):  # pasted below her own code
+            if lines[index].lstrip().startswith(">>>"):  # pasted below the user's own code
                 _strip_prompts(lines, index)
                 continue
             end = index

@@ -35,7 +35,7 @@ def with_regions(spec: NodeSpec, regions: Mapping[RegionKey, str], look: str = "
 
 
 def tidying_in(spec: NodeSpec | None) -> Tidying:
-    """Return how a node's regions are tidied before she gets them."""
+    """Return how a node's regions are tidied before the user gets them."""
     return Tidying.from_param(spec.params.get("tidying") if has_regions(spec) else None)
 
 
@@ -48,18 +48,18 @@ def with_tidying(spec: NodeSpec, tidying: Tidying) -> NodeSpec:
 
 
 def tidied_regions(*specs: NodeSpec | None) -> Sequence[dict[RegionKey, str]]:
-    """Return the texts that each of some versions gives her file. All have each cell that any of them tidies."""
+    """Return the texts that each of some versions gives the user's file. All have each cell that any of them tidies."""
     edits = [tidying_in(spec).edits for spec in specs]
-    hers = {key: old for of_one in edits for key, (old, _) in of_one.items()}
+    originals = {key: old for of_one in edits for key, (old, _) in of_one.items()}
     versions = []
     for spec, own in zip(specs, edits, strict=True):
-        regions = hers | regions_in(spec) | {key: new for key, (_, new) in own.items()}
+        regions = originals | regions_in(spec) | {key: new for key, (_, new) in own.items()}
         versions.append({key: regions[key] for key in sorted(regions, key=lambda key: (isinstance(key, str), key))})
     return versions
 
 
 def changed_regions(old: NodeSpec | None, new: NodeSpec | None) -> dict[RegionKey, tuple[str, str]]:
-    """Return the old and the new text of each region in which two nodes differ, as she gets them."""
+    """Return the old and the new text of each region in which two nodes differ, as the user gets them."""
     return _differences(*tidied_regions(old, new))
 
 

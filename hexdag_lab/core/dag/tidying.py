@@ -1,4 +1,4 @@
-"""`Tidying`: what makes a built-in agent's change one that she can merge, as a parameter beside the regions.
+"""`Tidying`: what makes a built-in agent's change one that the user can merge, as a parameter beside the regions.
 
 Agents and the folds use the regions as they are. The test rows, the whole run, each diff and the pull get them tidied.
 """
@@ -16,16 +16,16 @@ class Tidying(NamedTuple):
         edits: The text of some regions before and after it. They may be cells that no agent can change.
         names: The new name of each renamed variable and function.
         keys: The same for keys and steps.
-        moved: If the model has become the last of those that she compares, its old and its new position.
-        model: The class that a built-in agent has put in the place of hers; else "".
+        moved: If the model has become the last of those that the file compares, its old and its new position.
+        model: The class that a built-in agent has put in the place of the user's; else "".
         replaced: The classes whose names that model must not have.
         imports: The imports that built-in agents have added.
         findings: What is still stale, as JSON.
-        vectorizer: Like `model`, for her vectorizer.
+        vectorizer: Like `model`, for the vectorizer.
         findings_if_undone: What is stale without the edits.
-        is_undone: Whether the edits have broken her file, so that this change and those on top of it get none.
-        repeated: If her model stays and its block is repeated for the new one: for each statement of the copy, the
-            cell and the first and last line of hers, and then its own. A script is the cell 1.
+        is_undone: Whether the edits have broken the file, so that this change and those on top of it get none.
+        repeated: If the user's model stays and its block is repeated for the new one: for each statement of the copy,
+            the cell and the first and last line of the original, and then its own. A script is the cell 1.
     """
 
     edits: Mapping[int | str, Sequence[str]] = {}
@@ -42,9 +42,13 @@ class Tidying(NamedTuple):
     repeated: Sequence[Sequence[int]] = ()
 
     @property
-    def keeps_hers(self) -> bool:
-        """Whether her model stays beside the new one."""
+    def keeps_user_model(self) -> bool:
+        """Whether the user's model stays beside the new one."""
         return bool(self.moved or self.repeated)
+
+    @property
+    def keeps_hers(self) -> bool:  # its name until 0.8
+        return self.keeps_user_model
 
     def undo(self) -> Tidying:
         """Return it without its edits."""

@@ -39,7 +39,7 @@ def new_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
 
 
 def denied_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
-    """Does it use a column after her no? Code can do so without naming it."""
+    """Does it use a column that the user has denied? Code can do so without naming it."""
     if used := [name for name in evidence.new_columns if name in evidence.denied_columns]:
         text = f"The change uses {listed(used, most=MAX_NEW_COLUMNS)}, for which you have answered no"
         yield caution("new_columns", text, "answer no again, which takes its parts out").about(*used)
@@ -47,7 +47,7 @@ def denied_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
 
 def sandbox(evidence: EvidenceFigures) -> Iterator[Finding]:
     """Were the experiments confined?"""
-    if not evidence.confined and not evidence.is_of_edit:  # for an edit, she has just been asked
+    if not evidence.confined and not evidence.is_of_edit:  # for an edit, the user has just been asked
         yield caution("sandbox", UNCONFINED)
 
 

@@ -54,7 +54,7 @@ class BaseComparison:
     """How a file compares with its base.
 
     Attributes:
-        base: The base as she would name it: "v2", "main" or "old.ipynb".
+        base: The base as the user would name it: "v2", "main" or "old.ipynb".
         evidence: The verdict, with both test scores.
         version: The number of the base in the file's history; None if it is not there.
         folds: The mean scores of the base and of the file on folds of the training rows; None without folds.
@@ -132,9 +132,9 @@ class FileCheck:
     Attributes:
         score: None if the file scores nothing.
         findings: The worst first.
-        remarks: Those that have passed, and still have something to say about her code.
+        remarks: Those that have passed, and still have something to say about the code.
         fixable: Those that have an automatic fix.
-        silenced: The number of findings that her comments silence.
+        silenced: The number of findings that comments in the file silence.
         errors: Where the model is wrong; None if that cannot be told.
         misfit: Why the file fits no study; empty if it does.
         comparison: None without a base.

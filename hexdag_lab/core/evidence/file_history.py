@@ -23,7 +23,7 @@ class StoredCode:
 
     Attributes:
         masked: The code without its secrets.
-        exact: The code as she wrote it, encrypted with the lab's key; empty if it has no secret.
+        exact: The code as the user wrote it, encrypted with the lab's key; empty if it has no secret.
     """
 
     masked: str

@@ -56,9 +56,9 @@ def spell_options(options: Iterable[Option], reader: Reader) -> str:
     """Return options as their reader would type them."""
     if reader == "terminal":
         return " ".join(option.as_flag() for option in options)
-    # A call has opened its study by the time she reads this, and other arguments need a new one.
+    # A call has opened its study by the time the user reads this, and other arguments need a new one.
     arguments = ", ".join(option.in_python() for option in dict.fromkeys([*options, AGAIN]))
-    # A button may have started the search, so her only call may be `hx.check()`, which does not take them.
+    # A button may have started the search, so the user's only call may be `hx.check()`, which does not take them.
     return f"hx.improve({arguments})"
 
 
@@ -294,7 +294,7 @@ def count_passed(count: int) -> str:
 
 
 def is_only_for_study(finding: Finding) -> bool:
-    """Return whether it is about what a change could read, gain or miss, which says nothing against her score."""
+    """Return whether it is about what a change could read, gain or miss, which says nothing against the score."""
     if finding.check == "saved_model":
         return not finding.weakens_evidence
     return finding.check in ("exposed_labels", "test_period")

@@ -20,9 +20,9 @@ class FixSummary:
         title: What it changes, in one line.
         findings: Those that it removes.
         metric: The name of the score.
-        before: The score of her file; None if it has none.
+        before: The score of the file; None if it has none.
         after: The score of the fixed file; None likewise.
-        prompts: The numbers that she saw beside her cells.
+        prompts: The numbers that the user saw beside the cells.
         remaining: The failed findings that it does not remove.
     """
 

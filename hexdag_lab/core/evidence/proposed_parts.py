@@ -1,4 +1,4 @@
-"""The parts of the proposal of a file's study, of which she may leave some out."""
+"""The parts of the proposal of a file's study, of which the user may leave some out."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class ProposedPart:
 
 
 def proposed_parts(
-    proposal: str, evidence: EvidenceFigures | None, *, keeps_her_model: bool = False
+    proposal: str, evidence: EvidenceFigures | None, *, keeps_user_model: bool = False
 ) -> list[ProposedPart]:
     """Return the parts in the order of their beginning; none unless the study of a file has proposed them."""
     if evidence is None or not evidence.is_of_file:
@@ -78,7 +78,7 @@ def proposed_parts(
         elif step not in model_steps:
             parts.append(_experiment(step))
         elif step == model_steps[0]:  # all changes of the model are one part
-            parts.append(_model(model_steps, keeps_hers=keeps_her_model))
+            parts.append(_model(model_steps, keeps_user_model=keeps_user_model))
     return [replace(part, proposal=proposal, title=safe_line(part.title)) for part in parts]
 
 
@@ -87,7 +87,7 @@ def _features(step: Gain, change: FeatureChange, earlier: Sequence[ProposedPart]
     shares = _shares(step.gain, change)
     for feature in change.features:
         columns = [column for name in feature.columns for column in made_from.get(name, (name,))]
-        # A column of her table is there also without the part that gives it to the model.
+        # A column of the user's table is there also without the part that gives it to the model.
         needs = tuple(name for name in feature.columns if made_from.get(name, (name,)) != (name,))
         yield ProposedPart(
             f"Add {feature.name}",
@@ -123,19 +123,19 @@ def _experiment(step: Gain) -> ProposedPart:
     return ProposedPart(title, columns, step.gain, experiments=(step.experiment,), noise=step.noise)
 
 
-def _model(steps: Sequence[Gain], *, keeps_hers: bool) -> ProposedPart:
+def _model(steps: Sequence[Gain], *, keeps_user_model: bool) -> ProposedPart:
     change, *later = (step.summary for step in steps if step.summary is not None)
     for summary in later:
         change = change.followed_by(summary) or summary
     gains = [step.gain for step in steps if step.gain is not None]
     noise = max((step.noise for step in steps if step.noise is not None), default=None)
     experiments = tuple(step.experiment for step in steps)
-    title = change.beside_hers().title if keeps_hers else change.title
+    title = change.as_addition().title if keeps_user_model else change.title
     return ProposedPart(title, (), sum(gains) if gains else None, experiments=experiments, noise=noise)
 
 
 def parts_to_leave_out(parts: Sequence[ProposedPart], named: Iterable[ProposedPart | str]) -> list[ProposedPart]:
-    """Return the parts that she has named, each by itself, its title or its number. Raises `Refused`."""
+    """Return the parts that the user has named, each by itself, its title or its number. Raises `Refused`."""
     gone = [_find(parts, name) for name in named]
     staying = [part for part in parts if part not in gone]
     if not staying:

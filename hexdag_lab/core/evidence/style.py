@@ -14,7 +14,7 @@ class EvidenceStyle(Protocol):
 
     score: str  #: the holdout's score within a sentence
     seen: str  #: says that the holdout has been used
-    shows_default_reason: bool  #: whether the reason of a study without a goal tells her anything
+    shows_default_reason: bool  #: whether the reason of a study without a goal tells the user anything
 
     def score_name(self, objective: str, holdout: str) -> str:
         """Return the name of the holdout's score."""

@@ -99,7 +99,7 @@ def three_way(
 
 
 def merged_values(*, base: Mapping[str, Any], theirs: Mapping[str, Any], mine: Mapping[str, Any]) -> dict[str, Any]:
-    """Merge parameters or options name by name. In a conflict the owner's value wins, since she has just run it."""
+    """Merge parameters or options name by name. In a conflict the owner's value wins, since it has just been run."""
     merged = {}
     for name in {**theirs, **mine}:
         winner = three_way(mine.get(name, ABSENT), theirs.get(name, ABSENT), base=base.get(name, ABSENT))

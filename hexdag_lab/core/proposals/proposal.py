@@ -465,14 +465,14 @@ class Proposal:
         return self.subject.summary
 
     @property
-    def keeps_her_model(self) -> bool:
-        """Whether its new model joins a comparison in her file, where hers stays."""
-        return tidying_in(self.changeset.new_specs.get(CELLS)).keeps_hers
+    def keeps_user_model(self) -> bool:
+        """Whether its new model joins a comparison in the user's file, where the original stays."""
+        return tidying_in(self.changeset.new_specs.get(CELLS)).keeps_user_model
 
     @property
     def parts(self) -> list[ProposedPart]:
-        """What she may leave out; nothing unless the study of a file has proposed it."""
-        return proposed_parts(self.id, self.evidence, keeps_her_model=self.keeps_her_model)
+        """What the user may leave out; nothing unless the study of a file has proposed it."""
+        return proposed_parts(self.id, self.evidence, keeps_user_model=self.keeps_user_model)
 
     @property
     def action(self) -> str:
@@ -522,7 +522,7 @@ class Proposal:
         return Tally(opinion, self.seen_by(viewer, policy), weights)
 
     def sealed_to(self, viewer: str, policy: Policy) -> bool:
-        """Whether the ballots of others are hidden from `viewer`: until she has voted, or the vote is decided."""
+        """Whether the ballots of others are hidden from `viewer`: until `viewer` has voted, or the vote is decided."""
         ballot = self.cast().get(viewer)
         return policy.seals() and not self.terminal and (ballot is None or ballot.choice is Choice.ABSENT)
 
@@ -566,7 +566,7 @@ def _more(before: Effect, after: Effect) -> str:
 def asked_again(proposal: Proposal, change: Changeset, now: Effect) -> tuple[str, tuple[str, ...]]:
     """Why an approved proposal needs another vote with the effect that it has now, and whose; no names: everybody's.
 
-    Each yes covers what its voter was shown, with some room, or what she has set as its limits."""
+    Each yes covers what its voter was shown, with some room, or what the voter has set as its limits."""
     assert proposal.effect is not None
     if proposal.evidence is not None and now.verbs().items() <= proposal.effect.verbs().items():
         now = replace(now, lost=0.0, estimate=None)  # the run continued while it waited

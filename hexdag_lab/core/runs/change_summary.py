@@ -33,15 +33,15 @@ class ChangeSummary:
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """The columns of her table that it is made from."""
+        """The columns of the user's table that it is made from."""
         return ()
 
     def followed_by(self, later: ChangeSummary) -> ChangeSummary | None:
         """Return the one change that this and a later one amount to; None if they stay two."""
         return self if later == self else None
 
-    def beside_hers(self) -> ChangeSummary:
-        """Return what it amounts to if her model stays in the file."""
+    def as_addition(self) -> ChangeSummary:
+        """Return what it amounts to if the user's model stays in the file."""
         return self
 
 
@@ -67,7 +67,7 @@ class ModelName:
 
 @record
 class ModelChange(ChangeSummary):
-    """Another model is in the place of hers, or hers has other arguments.
+    """Another model is in the place of the user's, or that one has other arguments.
 
     Attributes:
         old: The model before; None if the code has only parameters.
@@ -114,14 +114,14 @@ class ModelChange(ChangeSummary):
         return f"Use {self.new.words}"
 
     def followed_by(self, later: ChangeSummary) -> ChangeSummary | None:
-        """Return the change from her model to the last. Those in between have left no trace."""
+        """Return the change from the user's model to the last. Those in between have left no trace."""
         if not isinstance(later, ModelChange):
             return None
         is_still_scaled = self.adds_scaling and later.new == self.new
         merged = replace(later, old=self.old, adds_scaling=later.adds_scaling or is_still_scaled)
         return replace(merged, tunes_vectorizer=self.tunes_vectorizer or later.tunes_vectorizer)
 
-    def beside_hers(self) -> ChangeSummary:
+    def as_addition(self) -> ChangeSummary:
         """Return the new model as an addition."""
         if self.old is None or self.new is None or self.old == self.new:
             return self
@@ -130,21 +130,21 @@ class ModelChange(ChangeSummary):
 
 @dataclass(frozen=True)
 class AddedModel(ChangeSummary):
-    """A `ModelChange` whose new model joins her comparison. It follows from the tidying, so no journal holds it."""
+    """A `ModelChange` whose new model joins a comparison. It follows from the tidying, so no journal holds it."""
 
-    hers: ModelName
+    old: ModelName
     new: ModelName
     tunes_vectorizer: bool
 
     @property
     def title(self) -> str:
         """Such as "Add gradient boosting beside the decision tree"."""
-        title = f"{self.short_title} beside {_definite(self.hers.words_beside(self.new))}"
+        title = f"{self.short_title} beside {_definite(self.old.words_beside(self.new))}"
         return f"{title}, and tune the vectorizer" if self.tunes_vectorizer else title
 
     @property
     def short_title(self) -> str:
-        """The title without her model."""
+        """The title without the user's model."""
         return f"Add {self.new.words}"
 
 

@@ -73,7 +73,7 @@ class ExperimentRecord:
     libraries  those that it newly imports, and that the owner's project does not list
     code_key  the digest of its graph without comments and layout
     flags    member -> objection;  is_set_aside  these prevail;  is_cleared  the owner has overruled them
-    overruled  the flags that she has removed
+    overruled  the flags that the owner has removed
     workers  node -> the worker of a cluster that has last begun it
     summary  what its author says that it changes in its parent
     origin   the experiment whose change it repeats for a smaller proposal, outside the study's limits
@@ -124,7 +124,7 @@ class ExperimentRecord:
 
     @property
     def handicap(self) -> float:
-        """By how much it must beat her kind of model, or its shorter parent: one standard error, against luck."""
+        """By how much it must beat the original model, or its shorter parent: one standard error, against luck."""
         return (self.noise or 0.0) if self.replaces_model or self.adds_lines else 0.0
 
     @property

@@ -116,7 +116,7 @@ def _common_form(name: str, value: object) -> object:
 
 
 class DroppedArgument(NamedTuple):
-    """An argument of her model, as in `class_weight='balanced'`, and whether it is known to state a requirement."""
+    """An argument of a model, as in `class_weight='balanced'`, and whether it is known to state a requirement."""
 
     text: str
     is_requirement: bool

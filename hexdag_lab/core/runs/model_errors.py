@@ -125,7 +125,7 @@ class ModelErrors:
 
 
 def spell_amount(value: float) -> str:
-    """Return a value of her data with three digits: "0.0312", "4.31", "49,098"."""
+    """Return a value of the user's data with three digits: "0.0312", "4.31", "49,098"."""
     if 100 <= abs(value) < 10_000:  # it may be a year
         return f"{value:.0f}"
     return f"{value:,.0f}" if 10_000 <= abs(value) < 1e15 else f"{value:.3g}"

@@ -140,15 +140,15 @@ class FilePlan:
         visible_gain: About the smallest gain that the test rows could show; None if that is not known.
         errors: Where the model is wrong on a fold of the training rows; None if no such fold was predicted.
         edit: How the file compares with its last version that differs; None if it has none.
-        keep_model: Whether the built-in agents keep her kind of model.
+        keep_model: Whether the built-in agents keep the user's kind of model.
         keep_inputs: Whether they keep its columns, because other code loads it, or it has a constraint on them.
-        known_columns: The columns that she knows when she predicts, as she has said or answered.
+        known_columns: The columns that are known at the time of prediction, as the user has said or answered.
         found: The `findings`, as far as they were recorded as such.
         context: The code around the changeable cells.
         model: What the built-in agents need to know of the model.
-        project: What the rest of her project expects of a change.
+        project: What the rest of the project expects of a change.
         first_run: How the file has run.
-        cell_names: What the owner knows her cells by.
+        cell_names: The names by which the owner knows the cells.
         request: What tells whether a later call asks for the same.
         old_warnings: What an earlier release has stored in place of `found`.
         uses: How often its test rows have been used; None up to release 0.5, whose studies keep their rule.

@@ -58,15 +58,15 @@ class ModelInput:
 
 @record
 class WholeFile:
-    """What tidying needs to know of her file and her project. No agent reads it.
+    """What tidying needs to know of the user's file and project. No agent reads it.
 
     Attributes:
         cells: Each cell that has run, without secrets. A script is the cell 1.
         with_secrets: The cells that have a secret; of a script, lines.
-        is_limited: Whether she has named the cells that may change.
+        is_limited: Whether the user has named the cells that may change.
         prose: The lines of Markdown that name a model, each with its cell.
-        shared_names: The names in the other code that depends on hers, if they are hers too or name a model.
-        shared_keys: The strings that name a model there, and in code that loads what she saves.
+        shared_names: The names in the other code that depends on the file, if the file has them too or name a model.
+        shared_keys: The strings that name a model there, and in code that loads what the file saves.
     """
 
     cells: tuple[tuple[int, str], ...]
@@ -88,7 +88,7 @@ class CodeContext:
         gaps: The code between each and the next.
         gets: The names that they get, each with its shape and types.
         kept_calls: The text of each call that must stay.
-        whole: All her code; None in a study of 0.4 or before.
+        whole: All of the user's code; None in a study of 0.4 or before.
     """
 
     above: str = ""
@@ -102,7 +102,7 @@ class CodeContext:
 
 @record
 class ModelFacts:
-    """What the built-in agents need to know of her model.
+    """What the built-in agents need to know of the user's model.
 
     Attributes:
         class_name: The name of its class.
@@ -111,7 +111,7 @@ class ModelFacts:
         split_place: The same for the split.
         input: What it is fitted on.
         later_attributes: What the code below the score reads of it and its results, such as `coef_`.
-        saved_as: The names of the files in which she saves it, without their folders.
+        saved_as: The names of the files in which it is saved, without their folders.
         constraints: Its arguments that hold only for its present columns, such as `monotone_constraints`.
     """
 
@@ -127,12 +127,12 @@ class ModelFacts:
 
 @record
 class ProjectFacts:
-    """What the rest of her project expects of a change. Paths count from the project's folder.
+    """What the rest of the user's project expects of a change. Paths count from the project's folder.
 
     Attributes:
         libraries: The top-level modules that it lists, imports or gets with those; empty in a study of 0.4.
         requirement_files: The files that list them.
-        loaded_files: Those of the files with her model that other code loads.
+        loaded_files: Those of the files with the model that other code loads.
         loaders: The scripts, modules and notebooks that do so.
         loader_needs: What they ask of the model that not every model has, such as `coef_`.
     """
@@ -165,7 +165,7 @@ class FirstRunFacts:
 
 @record
 class CellNames:
-    """What the owner knows her cells by.
+    """The names by which the owner knows the cells.
 
     Attributes:
         prompts: By cell, the number that Jupyter showed beside it when the study began, as in `[5]`.
@@ -178,7 +178,7 @@ class CellNames:
 
 @record
 class RequestKeys:
-    """What a later call needs to tell whether her code or her wishes have changed.
+    """What a later call needs to tell whether the user's code or options have changed.
 
     Attributes:
         arguments: A digest of the arguments of `hx.improve`.

@@ -16,7 +16,7 @@ _HEADINGS = {"passed": "Note", "not_run": "Not checked", "warned": "Warning", "f
 
 
 def finding_rows(findings: Iterable[Finding], reader: Reader) -> list[tuple[str, str]]:
-    """Return the findings that say something as rows of a plan. The worst comes last, where she is asked to start."""
+    """Return the findings that say something as rows of a plan. The worst comes last, next to the prompt to start."""
     told = [finding for finding in worst_first(findings) if not finding.is_routine]
     told.sort(key=lambda finding: list(_HEADINGS).index(finding.state))
     return [(_HEADINGS[finding.state], safe_line(finding.spell(reader))) for finding in told]

@@ -44,7 +44,7 @@ class HoldoutFacts(NamedTuple):
 
 
 class SubjectWords(NamedTuple):
-    """What the owner calls the parts of her study. `whole` begins a sentence, and `control` is a heading or ""."""
+    """What the owner calls the parts of a study. `whole` begins a sentence, and `control` is a heading or ""."""
 
     whole: str
     changeable: str
@@ -55,7 +55,7 @@ class SubjectWords(NamedTuple):
 
 
 class Subject(Protocol):
-    """Says what may change, names places in the owner's words, and says how a change reaches her."""
+    """Says what may change, names places in the owner's words, and says how a change reaches the owner."""
 
     kind: ClassVar[SubjectKind]  #: its evidence records this
 

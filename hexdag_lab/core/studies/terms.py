@@ -164,7 +164,7 @@ class StudyTerms:
     best_stated   whether the owner passed `best`;  holdout_best  the holdout's direction, as known at the opening
     holdout_whole  the holdout's result is its score, although the objective's is under a key
     baseline_seconds  how long the nodes of an experiment took in the run
-    names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
+    names      the owner's functions, imports and constants at the opening;  modules  their modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     reviewers  who advises on each of its proposals
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
@@ -388,7 +388,7 @@ class StudyExtension:
 
 @record
 class RevisionRequest:
-    """A person's request for changes to a study's proposal. `at`: the time of her ballot."""
+    """A person's request for changes to a study's proposal. `at`: the time of the ballot."""
 
     proposal: str
     by: str

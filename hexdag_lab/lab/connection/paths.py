@@ -74,7 +74,7 @@ def ignore_keys(home: Path) -> None:
     """Add the missing patterns to the `.gitignore` of the folder with a lab's keys. Existing lines stay."""
     file = home / ".gitignore"
     with suppress(OSError):  # a lab can be read from a folder that is not writable
-        # Its journal and blobs have her rows. A folder that exists keeps the permissions that she gave it.
+        # Its journal and blobs have the user's rows. A folder that exists keeps its permissions.
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
         old = file.read_bytes() if file.exists() else b""
         lines = old.decode(errors="replace").splitlines()

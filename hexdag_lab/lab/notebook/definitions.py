@@ -136,7 +136,7 @@ class Definitions:
     def set_aside(self, idea: Callable[..., Any], baseline: Container[str]) -> None:
         """Treat a function as an idea for a study, and no longer as a node. `baseline` has the study's nodes.
 
-        It stays a node of the baseline if no other cell has defined that, as when she has edited the node's cell."""
+        It stays a node of the baseline if no other cell has defined that, as after an edit of the node's cell."""
         for name, by_cell in self._by_cell.items():
             if name in baseline and all(defined.spec.fn is idea for defined in by_cell.values()):
                 return
@@ -167,7 +167,7 @@ class Definitions:
             if is_covered and earlier:
                 nodes.setdefault(name, earlier[-1])
         taken = {param for defined in nodes.values() for param in (*defined.spec.wiring.names, *defined.spec.deps)}
-        return {name: defined for name, defined in found.items() if name in taken} | nodes  # her own nodes need these
+        return {name: defined for name, defined in found.items() if name in taken} | nodes  # the nodes need these
 
     def _is_idea(self, value: object) -> bool:
         return any(value is idea for idea in self._ideas)

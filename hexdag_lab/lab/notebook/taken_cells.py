@@ -1,4 +1,4 @@
-"""Notices that the owner has taken an approved version, and spares her running the cell with the imports again.
+"""Notices that the owner has taken an approved version, and saves running the cell with the imports again.
 
 That cell often opens the lab, too.
 """

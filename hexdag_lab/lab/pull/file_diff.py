@@ -135,7 +135,7 @@ def _has_code(space: Workspace, name: str, was: NodeRevision | None) -> bool:
         return False
     known = {piece.identity for piece in was.code.pieces} if was else set()
     pieces = [piece for piece in now.code.pieces if piece.identity not in known and not piece.proposed]
-    if is_text(now.spec):  # the owner's constants and imports, which her file may spell in any way
+    if is_text(now.spec):  # the owner's constants and imports, which the file may spell in any way
         pieces = [piece for piece in pieces if piece.kind not in ("constant", "import")]
     return all(_has_piece(space.project, piece) for piece in pieces) and _has_function(space, name)
 

@@ -86,7 +86,7 @@ class Helpers:
         return not names.isdisjoint(bound) or bool(piece.module and (names or piece.name))
 
     def reloaded(self, node: str, piece: Piece) -> set[bytes]:
-        """Return the owner's other definitions of a name that she has given to a node of the run after this one."""
+        """Return the owner's other definitions of a name that has been given to a node of the run after this one."""
         key = self._key(node, piece)
         first = self._first.get(key, {})
         since = first[piece.identity].version if piece.identity in first else 0

@@ -59,7 +59,7 @@ def diff_in_file(state: RunState, old: Dag, new: Dag, labels: tuple[str, str]) -
 
 
 def file_stamp(state: RunState) -> Hashable:
-    """Return a value that changes when the owner saves her file, or runs a cell."""
+    """Return a value that changes when the owner saves the file, or runs a cell."""
     follower, file = _follower(state), _file(state)
     try:
         saved = Path(file).stat().st_mtime_ns if file else 0

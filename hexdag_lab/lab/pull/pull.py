@@ -149,7 +149,7 @@ def _pull_cells(connection: Connection, state: RunState, target: Path, *, check:
 def versions_to_pull(state: RunState) -> Sequence[Version]:
     """Return the version of a file that last recorded the owner's own code, and those after it.
 
-    Her earlier edits are no changes to write: a pull would bring back one that she has undone since."""
+    The owner's earlier edits are no changes to write: a pull would bring back one that has been undone since."""
     start = 0
     for index, version in enumerate(state.versions):
         proposal = state.proposals.get(version.proposal or "")

@@ -76,7 +76,7 @@ class _NodeCheck:
         place = space.anchor(name)
         old, new = (functions_in_file(space, name, sites) for sites in (space.before, space.sites))
         if new.isdisjoint({self._code.function.identity, latest_function(self._history)[1].identity}):
-            if new != old and name not in space.kept:  # her own function may have got the run's values
+            if new != old and name not in space.kept:  # the user's own function may have got the run's values
                 yield f"{name} would not be the run's function in {place.where}; copy it by hand"
             return
         file = place.cell.file
@@ -102,11 +102,11 @@ class _NodeCheck:
 
     def _shared_effects(self, file: str) -> Iterator[str]:
         """Yield what the text does to packages, modules and the owner's objects, which all nodes of a file share."""
-        hers = [statement for _, statement in self._before.statements(file)] if self._text else []
+        originals = [statement for _, statement in self._before.statements(file)] if self._text else []
         own = {name for one in self._text if not one.is_import for name in bound_by(one.node)}
-        imported = {name for one in (*hers, *self._text) if one.is_import for name in one.binds} - own
+        imported = {name for one in (*originals, *self._text) if one.is_import for name in one.binds} - own
         names = {piece.name for piece in self._code.pieces if not piece.proposed and not piece.module} - own
-        effects, entry = Effects(self._text, hers), self._code.function.name
+        effects, entry = Effects(self._text, originals), self._code.function.name
         for statement in self._text:
             unseen = names - statement.changes  # each node compares the direct changes of its names
             if problem := shared_effect(statement, effects, entry, imported=imported, owner_names=unseen):

@@ -26,7 +26,7 @@ from .three_way import SameLine, merge_text
 TextsOverTime = Mapping[int, Sequence[str]]
 """For each cell or block that may change, its text in each version. The last is the one to write."""
 
-MIN_SHARED = 0.5  #: the share of a cell's lines that another must have to be that cell after her edits
+MIN_SHARED = 0.5  #: the share of a cell's lines that another must have to be that cell after the user's edits
 MAX_QUOTE_LENGTH = 60
 _UNKNOWN = "<code that the study has not kept>\n"
 
@@ -65,7 +65,7 @@ def merge_cells(file: str, cells: Mapping[int, str], history: TextsOverTime, pro
 
 
 def _find_cell(cells: Mapping[int, str], number: int, texts: Sequence[str]) -> int | None:
-    """A cell is known by its text, because she may have added or moved cells. Of two alike, neither is guessed."""
+    """A cell is known by its text, because the user may have added or moved cells. Of two alike, neither is guessed."""
     if cells.get(number) in texts:
         return number
     matches = [key for key, text in cells.items() if text in texts]
@@ -92,7 +92,7 @@ def merge_blocks(file: str, text: str, history: TextsOverTime, plan: FilePlan | 
     changed = _only_changed(history)
     if not changed:
         return text
-    # A merge by lines would mistake those that are appended for their twins in her next block.
+    # A merge by lines would mistake those that are appended for their twins in the next block.
     if (new := _replace_in_place(text, changed, may_have_moved=is_appending)) is not None:
         return new
     try:
@@ -113,7 +113,7 @@ def _only_appends(texts: Sequence[str]) -> bool:
 
 
 def _with_lines_below(history: TextsOverTime, whole: WholeFile) -> TextsOverTime:
-    """If a change only appends to a block, her next lines tell whether her script has it. They may look much alike."""
+    """If a change only appends to a block, the next lines tell whether the script has it. They may look much alike."""
     lines = lines_of(whole.cells[0][1])
     blocks = {number: list(texts) for number, texts in sorted(history.items())}
     for number in list(blocks):
@@ -143,7 +143,7 @@ def _replace_in_place(text: str, history: TextsOverTime, *, may_have_moved: bool
             start = starts[0]
             shift = start - number + 1
         fitting = [block for block in blocks if bare[start : start + len(block)] == block]
-        # If one version begins another, her next line may be the rest of that one, edited.
+        # If one version begins another, the file's next line may be the rest of that one, edited.
         if not fitting or sum(block[: len(fitting[0])] == fitting[0] for block in blocks) > 1:
             return None
         parts += lines[end:start]
@@ -204,7 +204,7 @@ def carry_over(
     return CarriedOver(new_cells, new_files, conflicts)
 
 
-def with_her_edits(old: str, new: str, open_cells: Sequence[str]) -> tuple[str, str]:
+def with_user_edits(old: str, new: str, open_cells: Sequence[str]) -> tuple[str, str]:
     """Return a changed cell without and with its change, as an editor has it now. A conflict leaves both as given."""
     cells = dict(enumerate(open_cells, 1))
     try:
@@ -257,3 +257,6 @@ def _conflict(file: str, what: str, line: str = "") -> Refused:
         first = masked_code(line).partition("\n")[0]
         text += f" at `{shortened(safe_line(first), MAX_QUOTE_LENGTH)}`"
     return Refused(text, rule="pull-conflict", fix="undo that edit and pull again, or copy the change by hand")
+
+
+with_her_edits = with_user_edits  # its name until 0.8

@@ -1,7 +1,7 @@
 """Sets aside the cells in which the owner has written ideas for a study.
 
-They stand below the graph, and she may delete them. So a pull writes what an approved idea needs into the graph's own
-cells, as if these cells were gone, and leaves them as they are.
+They stand below the graph, and the user may delete them. So a pull writes what an approved idea needs into the graph's
+own cells, as if these cells were gone, and leaves them as they are.
 """
 
 from __future__ import annotations

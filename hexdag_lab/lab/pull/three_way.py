@@ -1,6 +1,6 @@
 """Merges a change of some code with the owner's edits of it. Only edits of the same line conflict.
 
-Lines are compared by their syntax trees, so a formatter edits none. What the change does not touch keeps her layout.
+Lines are compared by their syntax trees, so a formatter edits none. What the change does not touch keeps its layout.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def merge_text(versions: Sequence[str], mine: str, *, is_excerpt: bool = False) 
     """Return the last of some versions with the edits that `mine` has made to an earlier one.
 
     The result has line feeds. If `mine` has the change already, it is returned as it is.
-    `is_excerpt`: the versions end before her file does, so what follows may have twins of their lines.
+    `is_excerpt`: the versions end before the file does, so what follows may have twins of their lines.
 
     Raises:
         SameLine: If both have edited a line, or if the merged code would not compile.

@@ -50,8 +50,8 @@ class BuiltInExperiments(ABC):
         is_for_prompts: Whether it works on files that score a language model, and on no other files.
         goes_second: Whether it lets the others submit first, because it builds on their best.
         works_one_at_a_time: Whether it waits for each result, so that the others can have the further workers.
-        no_foreign_code: It sends only code of its own making. So it needs no sandbox, must beat her model by more
-            than luck, and cannot read a request for changes. The core learns this from the agent's seat.
+        no_foreign_code: It sends only code of its own making. So it needs no sandbox, must beat the user's model by
+            more than luck, and cannot read a request for changes. The core learns this from the agent's seat.
         seed: For its random choices, if it makes any.
     """
 

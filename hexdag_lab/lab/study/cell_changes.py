@@ -56,7 +56,7 @@ def cell_change(
         is_ours = is_built_in(state, by)
         earlier = tidying_in(like or base)
         tidy = file_support().tidy
-        with suppress(RecursionError):  # an expression of hers is too deep to follow, which is no reason to refuse
+        with suppress(RecursionError):  # the user's expression is too deep to follow, which is no reason to refuse
             tidying = tidy(plan, regions_in(baseline), regions_in(base), regions, earlier, is_built_in=is_ours)
             new = with_tidying(new, tidying)
     return _change_to(state, new)
@@ -152,7 +152,7 @@ def _checked_module(path: str, given: object, old: str) -> str:
 
 
 def _with_secrets(old: str, text: str) -> str:
-    """An agent sends back the masks that it was shown. No diff would show that they replace her secrets."""
+    """An agent sends back the masks that it was shown. No diff would show that they replace real secrets."""
     masked = masked_code(old).split("\n")
     lines = old.split("\n")
     pairs: list[tuple[str, str]] = []

@@ -48,7 +48,7 @@ def change_for(
     """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.
 
     The owner's text has the limits of an agent's, because agents build on it and propose it. But it may also use
-    the `current_names` that the study lacks, and need not fit into her file yet: `pull` tells her what to move."""
+    the `current_names` that the study lacks, and need not fit into the owner's file yet: `pull` says what to move."""
     study, gone = study_of(state), tuple(remove)
     for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
         if name in state.dag and name not in study.terms.may_change:

@@ -106,7 +106,7 @@ def idea_texts(
         texts[node] = f"{file_text(parts)}\n\n\n{text}" if parts else text
         written.update(part.place for part in parts)
         if not isinstance(code[node], str) and node not in state.dag and (module, node) not in in_graph:
-            written.add((module, node))  # she may have defined the new node before the study opened
+            written.add((module, node))  # the user may have defined the new node before the study opened
     return IdeaTexts(texts, {place: part for place, part in names.items() if place not in written})
 
 
@@ -135,7 +135,7 @@ def _read_text(
 
 
 def _with_imports(idea: _ReadIdea, module: str, known: DefinitionsByPlace, nodes: Container[str]) -> _ReadIdea:
-    """Import the names that a text takes from the owner's helper modules, which the study shows beside her nodes."""
+    """Import the names that a text takes from the owner's helper modules, which the study shows beside the nodes."""
     defined = {*known, *(part.place for part in idea.reached)}
     lines = []
     for name in sorted(names_in(idea.text).required):

@@ -853,7 +853,7 @@ class Study:
         self._connection.read(self.id)
 
     def _reopen_short_search(self, by: Agent | str | None) -> None:
-        """A limit that the owner has not chosen does not stand in the way of her own work."""
+        """A limit that the owner has not chosen does not stand in the way of the owner's own work."""
         state = self._started()
         seconds = seconds_to_add(study_of(state), time.time())
         is_applied = self._connection.feed(self._run).state.version > self.terms.version

@@ -410,7 +410,7 @@ def _imported(definitions: Iterable[Definition]) -> tuple[str, ...]:
 
 
 def _modules(definitions: Iterable[Definition]) -> dict[str, str]:
-    """The files of the owner's modules that functions import in their bodies, without her secrets."""
+    """The files of the owner's modules that functions import in their bodies, without their secrets."""
     texts = {part.module: part.text for part in definitions if part.kind == "module"}
 
     def path(module: str) -> str:

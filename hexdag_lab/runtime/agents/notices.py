@@ -184,8 +184,8 @@ def needed(state: RunState, proposal: Proposal, electorate: Electorate, now: flo
 
 
 def remind_at(seat: Seat, opened: float, due: float) -> float:
-    """When a person gets a reminder: as long before the deadline as she has chosen, but not in the first half of her
-    time."""
+    """When a person gets a reminder: as long before the deadline as they have chosen, but not in the first half of
+    their time."""
     return due - min(seat.remind, (due - opened) / 2)
 
 

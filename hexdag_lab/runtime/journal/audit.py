@@ -472,7 +472,7 @@ class _Audit:
             one.at, one.by, one.change, one.parent, one.reason, one.look, event.proof, one.summary, one.authors
         )
         seat = state.seats.get(one.by)
-        if one.origin and seat is not None and seat.human:  # like her choice of an experiment, it has no signature
+        if one.origin and seat is not None and seat.human:  # like the choice of an experiment, it has no signature
             proof, over = "a smaller proposal", None
         else:
             proof = "named by the study" if seat is None else self._signature(event.seq, m, event.at)

@@ -325,7 +325,7 @@ def vote_text(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
     choice = shown["choice"].replace("_", " ")
     if shown["trust"] is not None:
         said = f"{choice} ({shown['trust']:.2f})"
-    elif shown["person"]:  # her yes may be the one that decides, although it has no weight
+    elif shown["person"]:  # this person's yes may be the one that decides, although it has no weight
         said = describe_choice(shown["choice"])
     else:
         said = f"{choice} (advice)"

@@ -1,4 +1,4 @@
-"""Her cells in waves, as static/waves/cell_waves.tsx draws them."""
+"""The user's cells in waves, as static/waves/cell_waves.tsx draws them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The data of the picture of her cells. `make bundles` generates its TypeScript types."""
+"""The data of the picture of the user's cells. `make bundles` generates its TypeScript types."""
 
 from collections.abc import Sequence
 from typing import Literal, NotRequired
@@ -9,7 +9,7 @@ NodeProgress = Literal["waiting", "running", "done"]
 
 
 class CellNodeData(TypedDict):
-    """A cell, or a block of a script. `label` is the number that she sees, and `mark` the worst of its `problems`."""
+    """A cell, or a block of a script. `label` is the number on screen, and `mark` the worst of its `problems`."""
 
     position: int
     label: str
@@ -34,7 +34,7 @@ class CellEdgeData(TypedDict):
 
 
 class CellWavesData(TypedDict):
-    """Her cells in the order in which they run, and the name of the score that one of them has."""
+    """The user's cells in the order in which they run, and the name of the score that one of them has."""
 
     nodes: Sequence[CellNodeData]
     edges: Sequence[CellEdgeData]

@@ -138,7 +138,7 @@ def _are_comparable(earlier: FileVersion, later: FileVersion, test_rows: Mapping
 
 
 def present_prompts(code: FileCode, present: FileCode | None) -> Prompts:
-    """Return the numbers that she sees now beside the cells of an earlier version. A cell that is gone has none."""
+    """Return the numbers now shown beside the cells of an earlier version. A cell that is gone has none."""
     if present is None:
         return code.prompts
     now = dict(present.prompts)
@@ -147,7 +147,7 @@ def present_prompts(code: FileCode, present: FileCode | None) -> Prompts:
 
 
 def renumber_findings(findings: Iterable[Finding], code: FileCode, present: FileCode | None) -> list[Finding]:
-    """Return the findings of a version, with the numbers that she sees now beside their cells."""
+    """Return the findings of a version, with the numbers that the user sees now beside their cells."""
     prompts = dict(present_prompts(code, present))
     return [
         finding if finding.cell is None else replace(finding, prompt=prompts.get(finding.cell)) for finding in findings

@@ -1,4 +1,4 @@
-"""The page of a file, besides its history: the latest answer, her cells, and what its runs have."""
+"""The page of a file, besides its history: the latest answer, the user's cells, and what its runs have."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def _changes_from_base(
 
 
 def present_cells(history: FileHistory, present: FileCode | None) -> tuple[MarkedCells, str] | None:
-    """Return her cells as they are now, and how they relate to the history; None if there is no code at all."""
+    """Return the user's cells as they are now, and how they relate to the history; None if there is no code at all."""
     latest = history[-1] if history else None
     known = None if latest is None else latest.stored_code
     if latest is None or known is None:

@@ -79,7 +79,7 @@ class CellRequest(TypedDict):
     """A button of the cell of a check or a search: stop a study that is being opened, open the next, or write files.
 
     "merge" asks for the approved edits as they apply to `cells`, the code cells in the editor.
-    "fix" proposes the fixes of the report's `findings`. "search_again" may wait for her, and "search" does not.
+    "fix" proposes the fixes of the report's `findings`. "search_again" may wait for the user, and "search" does not.
     "compare" runs the base without a sandbox. "add_features" opens a search whose agents may change the inputs."""
 
     t: Literal["cell"]
@@ -89,7 +89,7 @@ class CellRequest(TypedDict):
     ]
     proposal: NotRequired[str]  # that of "pull", "undo" and "merge"; by default the study's
     findings: NotRequired[list[int]]
-    unconfined: NotRequired[bool]  # she agrees that the fixed file runs without a sandbox
+    unconfined: NotRequired[bool]  # the user agrees that the fixed file runs without a sandbox
     cells: NotRequired[list[str]]
 
 

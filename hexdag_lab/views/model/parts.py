@@ -1,4 +1,4 @@
-"""What the owner of a file can decide besides her vote: which columns she knows, and which parts she takes."""
+"""What the owner of a file can decide besides the vote: which columns are known, and which parts to take."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MAX_OFFERS = 5
 
 
 def hidden_columns(evidence: Evidence) -> list[str]:
-    """Return the columns that are hidden, and that her yes would allow."""
+    """Return the columns that are hidden, and that the user's yes would allow."""
     findings = (finding for finding in evidence.findings if finding.check == "hidden_columns" and finding.options)
     return [column for finding in findings for column in finding.columns][:MAX_OFFERS]
 

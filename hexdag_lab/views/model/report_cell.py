@@ -81,7 +81,7 @@ def _method(text: ReportText) -> list[str]:
 
 
 def diff_from_base(report: Report) -> DiffData:
-    """Return the diff of a report that has a base. Its cells have the numbers that she sees."""
+    """Return the diff of a report that has a base. Its cells have the numbers that the user sees."""
     if report not in _DIFFS:
         assert report.result.comparison is not None
         now = "now" if report.version is None else f"v{report.version.number}"

@@ -410,7 +410,7 @@ class RemarkData(TypedDict):
 
 
 class ColumnQuestionData(TypedDict):
-    """Whether she knows a column when she predicts. One that `is_hidden` is not in the change, and can be allowed."""
+    """Whether a column is known when predicting. One that `is_hidden` is not in the change, and can be allowed."""
 
     column: str
     text: str
@@ -427,7 +427,7 @@ class PartData(TypedDict):
 
 
 class ChoicesData(TypedDict):
-    """What the owner can decide besides her vote."""
+    """What the owner can decide besides the vote."""
 
     questions: Sequence[ColumnQuestionData]
     parts: Sequence[PartData]
@@ -438,7 +438,7 @@ class ReviewData(TypedDict):
     """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
 
     `markdown` is the text of a pull request, before and after the lines of the diff.
-    `colleague` is the viewer's name, unless the run is hers."""
+    `colleague` is the viewer's name, unless the viewer owns the run."""
 
     card: CardData | None
     error: str

@@ -16,7 +16,7 @@ from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.judge.plain_files.cell_search import Search
 from hexdag_lab.lab import Study
 from hexdag_lab.lab.pull.pull import has_version
-from hexdag_lab.lab.pull.region_merge import with_her_edits
+from hexdag_lab.lab.pull.region_merge import with_user_edits
 from hexdag_lab.lab.pull.stale_prose import stale_prose
 
 from .cell_waves import cell_waves_data
@@ -97,7 +97,7 @@ def merged_edits(search: Search, open_cells: Sequence[str], proposal: str = "") 
         return []
     edits: list[CellEdit] = []
     for edit in _change_data(search, *change)["edits"]:
-        old, new = with_her_edits(edit["old"], edit["new"], open_cells)
+        old, new = with_user_edits(edit["old"], edit["new"], open_cells)
         edits.append({**edit, "old": old, "new": new})
     return edits
 

@@ -29,7 +29,7 @@ class ControlData(TypedDict):
 
 
 class FlagData(TypedDict):
-    """A member's objection to an experiment. The viewer `may_unflag` her own, and the owner `may_overrule` all."""
+    """A member's objection to an experiment. The viewer `may_unflag` their own, and the owner `may_overrule` all."""
 
     experiment: str
     reason: str
@@ -249,9 +249,9 @@ class ReportData(TypedDict):
 
 
 class ChangeData(TypedDict):
-    """A proposal for her file, and once it is applied, its edits.
+    """A proposal for the user's file, and once it is applied, its edits.
 
-    `are_files_written`: the modules have the change, as has a file that is not here; null if she has edited one.
+    `are_files_written`: the modules have the change, as has a file that is not here; null if the user has edited one.
     `prose` points out text that still names what the `edits` replace."""
 
     proposal: str
@@ -274,9 +274,9 @@ class StudyCellData(ChangeData):
 
     `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
     `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
-    `findings` are those that neither the report nor a review shows. `is_check`: only her button starts a search.
-    `is_waiting`: the agents wait for her, and with `is_in_doubt` because of her score.
-    `without_gain` says what a search has tried in vain. A `report` beside a study is that of her later edit.
+    `findings` are those that neither the report nor a review shows. `is_check`: only the user's button starts a search.
+    `is_waiting`: the agents wait for the user, and with `is_in_doubt` because of the score.
+    `without_gain` says what a search has tried in vain. A `report` beside a study is that of a later edit.
     `first_answer` has the scores of a check while further runs confirm them."""
 
     study: str

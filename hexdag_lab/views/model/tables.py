@@ -44,7 +44,7 @@ def toned(text: str, tone: Tone = "") -> TableCell:
 def agents(state: RunState, standings: Mapping[str, Standing | None]) -> TableData:
     """The members of a run: role, weight, activity, and earned trust with its evidence."""
     heads = ("agent", "role", "goal", "weight", "proposals", "ballots", "model calls", "earned trust")
-    # Each run has a seat from which nodes propose. She has not added it, so it is listed only once one has.
+    # Each run has a seat from which nodes propose. The user has not added it, so it is listed only once one has.
     is_used = any(proposal.by == EXECUTOR and proposal.node for proposal in state.proposals.values())
     seats = [seat for name, seat in sorted(state.seats.items()) if name != EXECUTOR or is_used]
     return table(heads, (_agent(state, seat, standings.get(seat.id)) for seat in seats))

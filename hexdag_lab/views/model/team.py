@@ -38,7 +38,7 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
     if study.terms.plan is not None and viewer == state.owner:
         able |= (
             set(built_in_names(study.terms.plan)) - state.seats.keys()
-        )  # she can invite them before they are members
+        )  # the owner can invite them before they are members
     return {
         "lanes": lanes,
         "earlier_notes": notes_data(study.terms.earlier_notes, state.run),

@@ -1,4 +1,4 @@
-"""What a search without a gain has taught: what was tried, and how large a gain her rows could have shown."""
+"""What a search without a gain has taught: what was tried, and how large a gain the rows could have shown."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def without_gain(study: Study) -> list[str]:
         return []
     proposals = proposals_of(study.run.feed.state, study.id)
     evidence = proposals[-1].evidence if proposals else None
-    if evidence is None and state.best != BASELINE:  # she has stopped it, and can still review the best
+    if evidence is None and state.best != BASELINE:  # the user has stopped it, and can still review the best
         return []
     if evidence is not None and evidence.verdict not in ("unclear", "worse"):
         return []

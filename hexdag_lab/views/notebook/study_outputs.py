@@ -82,7 +82,7 @@ class StudyOutputs:
             return False
         last = statements_of(self._search.cell.text)[-1:]
         if last and isinstance(last[0], ast.Expr) and isinstance(last[0].value, ast.Name):
-            self._clear()  # she names the study at the cell's end, so it stands below what the cell has printed
+            self._clear()  # the user names the study at the cell's end, so it stands below what the cell has printed
             self._display()
         return True
 

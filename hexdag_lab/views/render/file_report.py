@@ -1,6 +1,6 @@
-"""The report of a notebook's or script's study: verdict, diff and her own code, as one page without scripts.
+"""The report of a notebook's or script's study: verdict, diff and the user's code, as one page without scripts.
 
-The nodes of such a run are ours, and some have her test labels as their result, so it shows none.
+The nodes of such a run are ours, and some have the user's test labels as their result, so it shows none.
 """
 
 from __future__ import annotations

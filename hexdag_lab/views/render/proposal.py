@@ -39,7 +39,7 @@ def graph_svg(state: RunState, proposal: Proposal) -> str:
     change = (proposal.first or proposal.changeset).rebase(old)
     if not isinstance(change, Changeset) or change.target is None:
         return ""
-    if any(has_regions(node.new) for node in change.nodes.values()):  # the graph of a plain file is ours, not hers
+    if any(has_regions(node.new) for node in change.nodes.values()):  # the graph of a plain file is made by the lab
         return ""
     return change_svg(diff(old, change.target), other_results=proposal.changeset.results.keys())
 

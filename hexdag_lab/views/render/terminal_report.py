@@ -23,8 +23,8 @@ from .terminal import rows_of
 from .terminal_rows import MIN_ROWS, marked_text, row_heading, row_table, whole_row_table
 
 MAX_WIDTH = 100
-PROMPT_ROWS = 2  #: for her command, and for the next prompt
-MAX_ROWS = 4  #: of one sentence, which may quote a long value of hers
+PROMPT_ROWS = 2  #: for the user's command, and for the next prompt
+MAX_ROWS = 4  #: of one sentence, which may quote a long value of the user's
 MAX_NOTES = 4  #: so that the findings keep their room
 AXIS_WIDTH = 25  #: columns of the picture of an interval
 _STYLES = {"failed": "red", "warned": "yellow"}

@@ -156,7 +156,7 @@ class BoardSession:
 def _experiment_data(experiment: Experiment, against: str, *, is_of_file: bool = False) -> ExperimentData:
     on_screen = experiment.on_screen()
     displays = experiment.displays()
-    if is_of_file:  # our nodes mean nothing to her
+    if is_of_file:  # our nodes mean nothing to the user
         displays = [("", item) for _, item in displays]
     return {
         "id": experiment.id,

@@ -107,5 +107,5 @@ class FilePages:
                 yield self._lab.open_run(id_)
             except StoreUnavailable:
                 raise
-            except HexdagError:  # a damaged run hides nothing else of her file
+            except HexdagError:  # a damaged run hides nothing else of the file
                 continue

@@ -112,7 +112,7 @@ class FollowedFile:
         return self._answer
 
     def waves(self) -> FileWavesData | None:
-        """Return her cells, as far as they have run; None if there is neither a file nor a version."""
+        """Return the user's cells, as far as they have run; None if there is neither a file nor a version."""
         self._read_file()
         if self._cells is None:
             return None
@@ -158,7 +158,7 @@ class FollowedFile:
         return code_diff(old, new, (f"v{base}", f"v{number}"), self._read_file())
 
     def _why_not_restore(self) -> str:
-        """A restore writes her files without a vote, so no role of a run is enough for it."""
+        """A restore writes the user's files without a vote, so no role of a run is enough for it."""
         if not self._viewer:
             return NOT_SIGNED_IN.format("restore a version")
         if self._viewer == self.history.owner:

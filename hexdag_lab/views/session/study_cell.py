@@ -277,7 +277,7 @@ class StudyCellSession:
         self._look_soon()
 
     def _execution_count(self) -> int | None:
-        """It grows with each cell that she runs. None for another file, which runs without this kernel."""
+        """It grows with each cell that the user runs. None for another file, which runs without this kernel."""
         shell = current_shell()
         if shell is None or not self._search.is_here:
             return None

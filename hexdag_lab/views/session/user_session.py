@@ -89,7 +89,7 @@ class UserSession:
         return f"Signed in as {found.agent} ({found.via})" if found else "Not signed in (read-only)"
 
     def role(self) -> Role | None:
-        """The user's role for what belongs to no run, such as workers and drafts; None if she is no member.
+        """The user's role for what belongs to no run, such as workers and drafts; None if the user is no member.
 
         Roles are journaled by run, so the newest seat counts, among the active runs and the latest one."""
         if self.identity is None:
@@ -477,7 +477,7 @@ def _propose_experiment(user: UserSession, m: messages.DoProposeExperiment) -> s
 
 
 def _study_of_own(user: UserSession, id_: str, by: str) -> Study:
-    """Return the study of a proposal, if that is hers to narrow down."""
+    """Return the study of a proposal, if this user may narrow it down."""
     proposal = user.lab.proposal(id_)
     state, evidence = proposal.run_state, proposal.evidence
     if by != state.owner or evidence is None:

@@ -165,7 +165,7 @@ export interface ExperimentRequest {
  * A button of the cell of a check or a search: stop a study that is being opened, open the next, or write files.
  *
  * "merge" asks for the approved edits as they apply to `cells`, the code cells in the editor.
- * "fix" proposes the fixes of the report's `findings`. "search_again" may wait for her, and "search" does not.
+ * "fix" proposes the fixes of the report's `findings`. "search_again" may wait for the user, and "search" does not.
  * "compare" runs the base without a sandbox. "add_features" opens a search whose agents may change the inputs.
  */
 export interface CellRequest {
@@ -1204,7 +1204,7 @@ export interface DraftFailure {
  * The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
  *
  * `markdown` is the text of a pull request, before and after the lines of the diff.
- * `colleague` is the viewer's name, unless the run is hers.
+ * `colleague` is the viewer's name, unless the viewer owns the run.
  */
 export interface ReviewData {
   card: CardData | null;
@@ -1725,7 +1725,7 @@ export interface RemarkData {
   at: number;
 }
 /**
- * What the owner can decide besides her vote.
+ * What the owner can decide besides the vote.
  */
 export interface ChoicesData {
   questions: ColumnQuestionData[];
@@ -1733,7 +1733,7 @@ export interface ChoicesData {
   may_choose: boolean;
 }
 /**
- * Whether she knows a column when she predicts. One that `is_hidden` is not in the change, and can be allowed.
+ * Whether a column is known when predicting. One that `is_hidden` is not in the change, and can be allowed.
  */
 export interface ColumnQuestionData {
   column: string;
@@ -1762,9 +1762,9 @@ export interface StudiesData {
  *
  * `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
  * `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
- * `findings` are those that neither the report nor a review shows. `is_check`: only her button starts a search.
- * `is_waiting`: the agents wait for her, and with `is_in_doubt` because of her score.
- * `without_gain` says what a search has tried in vain. A `report` beside a study is that of her later edit.
+ * `findings` are those that neither the report nor a review shows. `is_check`: only the user's button starts a search.
+ * `is_waiting`: the agents wait for the user, and with `is_in_doubt` because of the score.
+ * `without_gain` says what a search has tried in vain. A `report` beside a study is that of a later edit.
  * `first_answer` has the scores of a check while further runs confirm them.
  */
 export interface StudyCellData {
@@ -1866,7 +1866,7 @@ export interface CellFixData {
   is_of_report: boolean;
 }
 /**
- * Her cells in the order in which they run, and the name of the score that one of them has.
+ * The user's cells in the order in which they run, and the name of the score that one of them has.
  */
 export interface CellWavesData {
   nodes: CellNodeData[];
@@ -1874,7 +1874,7 @@ export interface CellWavesData {
   metric: string;
 }
 /**
- * A cell, or a block of a script. `label` is the number that she sees, and `mark` the worst of its `problems`.
+ * A cell, or a block of a script. `label` is the number on screen, and `mark` the worst of its `problems`.
  */
 export interface CellNodeData {
   position: number;
@@ -2115,7 +2115,7 @@ export interface LaneData {
   flags: FlagData[];
 }
 /**
- * A member's objection to an experiment. The viewer `may_unflag` her own, and the owner `may_overrule` all.
+ * A member's objection to an experiment. The viewer `may_unflag` their own, and the owner `may_overrule` all.
  */
 export interface FlagData {
   experiment: string;

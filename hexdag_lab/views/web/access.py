@@ -30,7 +30,7 @@ COOKIE = "hexdag-lab-"  #: begins the names of the cookies that stand for tokens
 PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip")
 #: the credentials that an OAuth provider needs, if not both "key" and "secret"
 CREDENTIALS = {"pam": (), "auth_code": ("key",), "password": ("key",)}
-EXAMPLE = 'write names and passwords as JSON, such as {"marie": "her password"}'
+EXAMPLE = 'write names and passwords as JSON, such as {"marie": "a password"}'
 
 
 class Access(NamedTuple):

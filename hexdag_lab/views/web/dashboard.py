@@ -143,7 +143,7 @@ def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: 
 
 
 def _refusal(document: Document, user: str | None) -> str:
-    """Why a visitor without a token may not see the lab; empty if she may."""
+    """Why a visitor without a token may not see the lab; empty if the visitor may."""
     if pn.config.basic_auth and not pn.config.oauth_provider:  # `panel serve --basic-auth`, which checks nothing
         known = passwords()
         return NO_LOGINS if known is None else "" if user in known else SIGN_IN

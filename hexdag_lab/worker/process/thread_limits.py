@@ -50,7 +50,7 @@ class _Library(NamedTuple):
 
 
 def _asked(variables: tuple[str, ...]) -> int:
-    """The threads that the user has asked for; 0 if she has not. OpenMP's variable may be a list."""
+    """The threads that the user has asked for; 0 if there is no such setting. OpenMP's variable may be a list."""
     for name in variables:
         if name in os.environ and (value := os.environ[name].partition(",")[0].strip()).isdecimal() and int(value):
             return int(value)

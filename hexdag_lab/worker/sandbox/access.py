@@ -63,7 +63,7 @@ class Readable:
     """The files that confined code can read. All paths are absolute, and only those in `spelled` have links.
 
     Attributes:
-        spelled: The paths that the owner allows, as she spells them.
+        spelled: The paths that the owner allows, as the owner spells them.
         allowed: Those paths, and the targets of the links below them.
         installed: Python, its packages and the system's libraries.
         editable: The folders of the packages that are installed for editing, by name.

@@ -7,7 +7,7 @@ import pytest
 from hexdag_lab import Refused
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
-from hexdag_lab.lab.pull.region_merge import carry_over, merge_blocks, merge_cells, merge_module, with_her_edits
+from hexdag_lab.lab.pull.region_merge import carry_over, merge_blocks, merge_cells, merge_module, with_user_edits
 from tests.judge.plain_files.samples import notebook_text
 
 FIT = "model = Ridge(alpha=9, solver='svd')\nmodel.fit(X, y)\n"
@@ -130,5 +130,5 @@ def test_a_change_is_carried_over_to_the_next_study_unless_it_was_pulled():
 
 @pytest.mark.parametrize("present", [FIT, TUNED])
 def test_an_open_cell_with_her_edit_can_be_updated_and_undone(present):
-    assert with_her_edits(FIT, TUNED, ["load()", f"{present}# mine"]) == (f"{FIT}# mine", f"{TUNED}# mine")
-    assert with_her_edits(FIT, TUNED, [FIT.replace("9", "8")]) == (FIT, TUNED)
+    assert with_user_edits(FIT, TUNED, ["load()", f"{present}# mine"]) == (f"{FIT}# mine", f"{TUNED}# mine")
+    assert with_user_edits(FIT, TUNED, [FIT.replace("9", "8")]) == (FIT, TUNED)

@@ -19,7 +19,7 @@ _WRITES_FILE = re.compile(r"to_\w+|dump|save(?!fig)\w*")
 
 
 class NameSource(NamedTuple):
-    """The statement that has last set or changed a name. A file that her code writes counts as a name, in quotes."""
+    """The statement that has last set or changed a name. A file that the code writes counts as a name, in quotes."""
 
     name: str
     statement: int
@@ -90,7 +90,7 @@ class _GlobalScope:
         return any(source.is_import for source in self._sources.get(name, ()))
 
     def _definitions_behind(self, names: set[str]) -> list[ast.stmt]:
-        """Her functions and classes that some names stand for, and those that these use."""
+        """The user's functions and classes that some names stand for, and those that these use."""
         definitions: list[ast.stmt] = []
         waiting = sorted(names)
         while waiting:
@@ -101,7 +101,7 @@ class _GlobalScope:
         return definitions
 
     def _changed_arguments(self, node: ast.stmt) -> Iterator[str]:
-        """Yield `forest` for `train(forest)`, if her function fits its parameter."""
+        """Yield `forest` for `train(forest)`, if that function fits its parameter."""
         for call in run_at_once(node):
             if not (isinstance(call, ast.Call) and isinstance(call.func, ast.Name)):
                 continue

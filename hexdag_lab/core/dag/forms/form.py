@@ -14,7 +14,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 class CodeForm(Protocol):
     """Compares and describes the owner's code."""
 
-    defines_nodes: bool  #: whether her file defines the run's nodes
+    defines_nodes: bool  #: whether the user's file defines the run's nodes
 
     def describe(self, old: Dag, new: Dag) -> Iterator[str]:
         """Yield sentences about the change between two graphs, the most telling first. Some may be empty."""

@@ -64,7 +64,7 @@ def _about_regions(old: NodeSpec | None, new: NodeSpec, prompts: Prompts = ()) -
     cells = [key for key in keys if isinstance(key, int)]
     where = listed(files_of(file, keys))
     tidying = tidying_in(new)
-    if tidying.keeps_hers and not tidying_in(old).keeps_hers:  # the regions have the new model in the place of hers
+    if tidying.keeps_user_model and not tidying_in(old).keeps_user_model:  # in the regions, it is replaced
         yield f"add {tidying.model} to the models in {where}"
         yield f"add {tidying.model}"
     yield from about_code([*regions_in(old).values()], [*regions_in(new).values()], where)

@@ -132,7 +132,8 @@ def _code_of(spec: NodeSpec) -> _Code:
     functions = [part for part in tree.body if isinstance(part, Function) and part.name == entry]
     defaults = _take_defaults(functions[0].args, parts) if functions else {}
     for function in functions:
-        function.name, function.returns = "", None  # proposed text is named after the node, and her function may not be
+        # proposed text is named after the node, and the user's function may not be
+        function.name, function.returns = "", None
     body = (part for part in tree.body if not isinstance(part, ast.Import | ast.ImportFrom))
     return _Code("".join(map(ast.dump, body)), defaults, seeds)
 

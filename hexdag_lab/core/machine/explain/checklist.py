@@ -61,12 +61,12 @@ def advice_lines(proposal: Proposal) -> list[AdviceLine]:
 
 
 def describe_choice(choice: str) -> str:
-    """Return what a voter does, such as "approves". A sealed ballot only says that she has voted."""
+    """Return what a voter does, such as "approves". A sealed ballot only says that the voter has voted."""
     return _CHOICES.get(choice, "has voted")
 
 
 def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[tuple[str, str]]:
-    """Yield each voter with her choice and reason, as far as `viewer` may know them. Advice comes first."""
+    """Yield each voter with their choice and reason, as far as `viewer` may know them. Advice comes first."""
     for advice in proposal.advice:
         said = f"{_CHOICES.get(advice.choice.value, 'has answered')} (advice, trust {advice.trust:g})"
         yield adviser_name(advice), f"{said}: {advice.reason}" if advice.reason else said

@@ -109,13 +109,13 @@ def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
 
 
 def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
-    """Say that the owner has no weight in a vote by weight, and how she gets some; empty if she has."""
+    """Say that the owner has no weight in a vote by weight, and how to get some; empty if the owner has weight."""
     is_weightless = _is_owner_weightless(state, proposal)
     is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy_for(proposal)))
-    # Agents may reject it before she has seen it, so a rejected one says so too.
+    # Agents may reject it before the owner has seen it, so a rejected one says so too.
     if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
         return ""
-    if state.owner in needed_for(state, proposal).names:  # another rule waits for her
+    if state.owner in needed_for(state, proposal).names:  # another rule waits for the owner
         return ""
     owner = safe_line(state.owner)
     fix = f"lab.add_agent(hx.HumanAgent({owner!r}))"

@@ -28,7 +28,7 @@ def change_in_words(state: RunState, proposal: Proposal) -> str:
     if proposal.evidence is None:
         return safe_line(proposal.action)
     steps = proposal.evidence.steps
-    of_steps = _from_steps(steps, keeps_her_model=proposal.keeps_her_model)
+    of_steps = _from_steps(steps, keeps_user_model=proposal.keeps_user_model)
     if any(_lacks_its_summary(state, step) for step in steps):
         return safe_line(_from_code(state, proposal) or of_steps or proposal.action)
     return safe_line(of_steps or _from_code(state, proposal) or proposal.action)
@@ -50,11 +50,11 @@ def _lacks_its_summary(state: RunState, step: Gain) -> bool:
     return step.summary is None and seat is not None and seat.no_foreign_code
 
 
-def _from_steps(steps: Sequence[Gain], *, keeps_her_model: bool) -> str:
+def _from_steps(steps: Sequence[Gain], *, keeps_user_model: bool) -> str:
     """Name all parts if they fit, or else those that gained most."""
     parts = [part for part in parts_of(steps) if part.summary.title.strip()]
-    if keeps_her_model:
-        parts = [part._replace(summary=part.summary.beside_hers()) for part in parts]
+    if keeps_user_model:
+        parts = [part._replace(summary=part.summary.as_addition()) for part in parts]
     ranked = sorted(parts, key=lambda part: -part.gain)
     for count in range(len(ranked), 0, -1):
         named = [part.summary for part in parts if part in ranked[:count]]

@@ -127,7 +127,7 @@ def cap_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
             found.append(Check("caps", False, text, "", f"hx.Agent({seat.id!r}, …, caps=hx.Caps({name}={count}))"))
     found += _too_dear(state, seat, proposal)
     found += _listed(state, seat, proposal)
-    is_asked_for = seat.human or proposal.fix is not None  # she may want a fix after all
+    is_asked_for = seat.human or proposal.fix is not None  # the user may want a fix after all
     if not is_asked_for and (twin := _same_plan(state, proposal)) is not None:
         text = f"{seat.id} has proposed the same change before: {twin.id} is {twin.state}"
         found.append(Check("same-plan", False, text, "", "propose something else, or let a person propose it"))

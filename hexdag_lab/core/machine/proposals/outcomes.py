@@ -120,7 +120,7 @@ def lessons(state: RunState) -> tuple[Lesson, ...]:
     for proposal in decided:
         facts = _turned_out(state, proposal, applied) if proposal.ballots else None
         ballots, judged = proposal.ballots, proposal.judged
-        if judged is not None:  # a person overrules the facts, except for her own ballot
+        if judged is not None:  # a person overrules the facts, except for their own ballot
             others = [ballot for ballot in ballots if ballot.voter != judged.by]
             found.append(Lesson.of(proposal.id, judged.good, str(judged), others))
             ballots = tuple(ballot for ballot in ballots if ballot.voter == judged.by)

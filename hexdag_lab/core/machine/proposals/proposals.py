@@ -408,7 +408,7 @@ def _count(step: Step, m: ms.CastBallot) -> None:
 def add_reviewer(step: Step, seat: Seat) -> None:
     """Make a new person a voter on calls of tools, on fixes and on the proposals of studies, which can wait for days.
 
-    Other votes do not wait for her: she joins one only by casting a ballot."""
+    Other votes do not wait for this person, who joins one only by casting a ballot."""
     for proposal in step.state.open_proposals():
         can_wait = proposal.evidence or proposal.fix or proposal.call
         if can_wait and proposal.state is ProposalState.OPEN and may_join(proposal, seat):
@@ -443,7 +443,7 @@ def _renew(step: Step, m: ms.CastBallot, seat: Seat) -> None:
     return step.reply(True)
 
 
-#: the vote of somebody who got what she voted for
+#: the vote of somebody who got what they voted for
 _AS_VOTED = {
     (Choice.APPROVE, ProposalState.APPROVED), (Choice.APPROVE, ProposalState.APPLIED),
     (Choice.REJECT, ProposalState.REJECTED),

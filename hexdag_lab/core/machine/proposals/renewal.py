@@ -1,6 +1,6 @@
 """Renewing an expired proposal: a person's ballot opens a copy of it, and is the copy's first vote.
 
-The copy keeps the proposer, so an agent's code still needs a person, and nobody votes on her own change. The proposer
+The copy keeps the proposer, so an agent's code still needs a person, and nobody votes on their own change. The proposer
 does not sign again and may be absent: the copy is computed from the journal, and the voter signs for the copy.
 """
 

@@ -1,6 +1,6 @@
-"""Finds the experiments that start to use a column of her table, and keeps out those that use a denied one.
+"""Finds the experiments that start to use a column of the user's table, and keeps out those that use a denied one.
 
-A column is *denied* once the owner has answered that she does not know it when she predicts.
+A column is *denied* once the owner has answered that it is not known at the time of prediction.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ def columns_by_step(state: RunState, chosen: ExperimentRecord, new_columns: Sequ
     recorded = {column for record in lineage if record.summary is not None for column in record.summary.columns}
     columns: dict[str, list[str]] = {record.id: [] for record in written}
     for column in new_columns:
-        # It is added to her features, or taken from what she drops.
+        # It is added to the features, or taken from the dropped columns.
         users = [record for record in written if _count_new_mentions(state, record, column) != 0]
         if not users and column not in recorded:  # code such as select_dtypes() names no column
             users = written

@@ -31,7 +31,7 @@ class FileChecks(NamedTuple):
         new_columns: The columns of the table that it newly uses.
         unclear: Why a gain on the holdout would not show that it is better.
         holds_without_duplicates: See `Evidence`.
-        is_broken_by_tidying: Whether less of her file fails if the change is not tidied.
+        is_broken_by_tidying: Whether less of the file fails if the change is not tidied.
         folds: Its change on the folds; None in a study of 0.5 or before, whose rule does not ask for that.
         predictions: The digest of what it predicts for the test rows; "" if that is not known.
         whole: For a prompt, the score of both halves together; else None.
@@ -119,7 +119,7 @@ def _with_changed_inputs(findings: tuple[Finding, ...], change: str, plan: FileP
         loaders = listed(project.loaders, most=MAX_FILES)
         text = f"The model in {saved} now {change}, and is loaded by {loaders}"
         warning = replace(caution("saved_model", text, "give it the same inputs there"), file=plan.file)
-    else:  # code outside her project may load it
+    else:  # code outside the project may load it
         fix = "wherever you load it, prepare its inputs in the same way, with any encoder that is fitted here"
         warning = remark("saved_model", f"The saved model now {change}", fix)
     return (*without_saved_model_pass(findings), warning)

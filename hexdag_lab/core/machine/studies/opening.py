@@ -42,7 +42,7 @@ def openings(state: RunState) -> dict[str, Proposal]:
 
 
 def prompts_of(state: RunState, proposal: Proposal | None = None) -> Prompts:
-    """Return the numbers that the owner saw beside her cells when a proposal's study began, or else the latest."""
+    """Return the numbers that the owner saw beside the cells when a proposal's study began, or else the latest."""
     if proposal is not None and proposal.fix is not None:
         return proposal.fix.prompts
     if proposal is not None and proposal.evidence is not None:
@@ -202,7 +202,7 @@ def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
 
 
 def _without_settled_seed(state: RunState, proposal: Proposal, evidence: Evidence, model: ModelFacts) -> Evidence:
-    """The plan's findings are about her unchanged file, and the change may have followed their advice."""
+    """The plan's findings are about the unchanged file, and the change may have followed their advice."""
     others = tuple(finding for finding in evidence.found if not is_about_seed_of(finding, model))
     new = proposal.changeset.new_specs.get(CELLS)
     if len(others) == len(evidence.found) or new is None:

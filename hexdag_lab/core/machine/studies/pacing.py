@@ -22,7 +22,7 @@ from .state import StudyState
 
 MAX_SHARE = 1 / 3  #: of the time that is left, for one candidate
 MIN_ALLOWED_SECONDS = 3.0  #: with less, the start of a process would decide
-BASELINE_MARGIN = 1.5  #: times the seconds of her own code, for a variant of it
+BASELINE_MARGIN = 1.5  #: times the seconds of the user's own code, for a variant of it
 MIN_SLOW_FOLD_SECONDS = 1.0  #: from which a repeat may end after its first fold
 
 

@@ -44,9 +44,9 @@ def beats_best(study: StudyState, record: ExperimentRecord) -> bool:
     top = study.experiments[study.best].score
     if record.score is None or top is None or record.id in study.excluded:
         return False
-    replaces_hers = record.replaces_model and not study.experiments[study.best].replaces_model
+    replaces_user_model = record.replaces_model and not study.experiments[study.best].replaces_model
     lengthens_best = record.adds_lines and record.parent == study.best
-    margin = record.handicap if replaces_hers or lengthens_best else 0.0
+    margin = record.handicap if replaces_user_model or lengthens_best else 0.0
     return study.terms.gain(top, record.score) > margin
 
 

@@ -1,4 +1,4 @@
-"""Takes the advice to seed her model off a proposal that seeds or replaces it."""
+"""Takes the advice to seed the user's model off a proposal that seeds or replaces it."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from hexdag_lab.core.studies.plan_parts import ModelFacts
 
 
 def is_about_seed_of(finding: Finding, model: ModelFacts) -> bool:
-    """Return whether a finding is about her model's seed, and not that of the split, a transformer or another line."""
+    """Return whether a finding is about the model's seed, and not that of the split, a transformer or another line."""
     return finding.check == "repeatable" and model.class_name in finding.text.split()
 
 
 def settles_seed(model: ModelFacts, changes: Mapping[RegionKey, tuple[str, str]]) -> bool:
-    """Return whether a change seeds or removes her model's call. `changes` has each region's old and new text."""
+    """Return whether a change seeds or removes the model's call. `changes` has each region's old and new text."""
     if model.place is None:
         return False
     name = model.class_name

@@ -16,7 +16,7 @@ from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
-#: For a verdict, her holdout is predicted twice as it is, and once each with reshuffled labels, in another order, and
+#: For a verdict, the holdout is predicted twice as it is, and once each with reshuffled labels, in another order, and
 #: by the whole file.
 ENDING_FITS = 5
 ENDING_OVERHEAD = 4.0  #: seconds for the processes and the scores of a verdict
@@ -49,8 +49,8 @@ class StudyState(NamedTuple):
     outages      key -> the fault of a machine or of the blob store for which that evaluation is repeated
     rebuilt      how many experiments are steps of smaller proposals
     charged      assistant with a cost limit -> the most that it may have spent
-    denied       column that the owner does not know when she predicts -> the experiments that bring it in
-    allowed      the columns for which she has answered yes in this study
+    denied       column that is not known at the time of prediction -> the experiments that bring it in
+    allowed      the columns for which the owner has answered yes in this study
     began_at     when the time of a file's study began to count;  ended_by  who has ended it; "" for a limit
     is_automatic  whether only built-in agents work in it
     planners     what those of its nodes that read the graph or propose changes saw and got in the run
@@ -193,7 +193,7 @@ class StudyState(NamedTuple):
 
     @property
     def known_columns(self) -> tuple[str, ...]:
-        """The columns that the owner knows when she predicts, as she has said before the study or in it."""
+        """The columns that are known at the time of prediction, as the owner has said before the study or in it."""
         before = () if self.terms.plan is None else self.terms.plan.known_columns
         return tuple(name for name in dict.fromkeys((*before, *sorted(self.allowed))) if name not in self.denied)
 

@@ -1,9 +1,9 @@
-"""Proposes a change without its tidying, if the tidying breaks her file.
+"""Proposes a change without its tidying, if the tidying breaks the user's file.
 
-When a built-in agent replaces her model, *tidying* updates what refers to the old one: `ridge = Ridge()` becomes
+When a built-in agent replaces the user's model, *tidying* updates what refers to the old one: `ridge = Ridge()` becomes
 `forest = RandomForestRegressor()`, and later cells get the new name. The folds run without these edits, so a mistake in
-them first shows in the checks before a proposal. The study then proposes the same change with her own names, and the
-proposal lists what still refers to the old model.
+them first shows in the checks before a proposal. The study then proposes the same change with the original names, and
+the proposal lists what still refers to the old model.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .simplest import changed_lines
 
 
 def is_broken_by_tidying(state: RunState, chosen: ExperimentRecord) -> bool:
-    """Return whether the tidying of an experiment breaks her file. The experiment's checks must have ended."""
+    """Return whether the tidying of an experiment breaks the file. The experiment's checks must have ended."""
     checks = checks_progress(state, chosen)
     tidying = tidying_in(chosen.change.new_specs.get(CELLS))
     if checks is None or not tidying.edits:
@@ -32,7 +32,7 @@ def is_broken_by_tidying(state: RunState, chosen: ExperimentRecord) -> bool:
     if checks.failed is None:
         return file_checks(state, chosen).is_broken_by_tidying
     # The same code has worked on the folds without the tidying, so that is the likely cause of a failure.
-    # A timeout is an exception: another try would only make her wait for the time limit again.
+    # A timeout is an exception: another try would only make the user wait for the time limit again.
     failure = checks.failed.failure
     return failure is not None and failure.kind != "TimeoutError"
 

@@ -1,4 +1,4 @@
-"""`Delegate`: if a voter does not vote, the ballot of her delegate counts for her."""
+"""`Delegate`: if a voter does not vote, the ballot of their delegate counts instead."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, W
 
 from .weights import ORCHESTRATORS, roles, voting_weight
 
-MAX_LINKS = 3  #: from a voter over her delegate's delegates to the one whose ballot counts
+MAX_LINKS = 3  #: from a voter over a chain of delegates to the one whose ballot counts
 
 
 @record
@@ -101,7 +101,7 @@ class Delegate(WrappingPolicy):
         return "" if name else None
 
     def _shares(self, spoken: Mapping[str, str], electorate: Electorate) -> dict[str, Fraction]:
-        """Delegate -> the part of the weight delegated to her that she can vote with."""
+        """Delegate -> the part of the delegated weight that this delegate can vote with."""
         weights = {seat.id: voting_weight(seat, electorate, self.voters) for seat in electorate.seats}
         given: dict[str, Fraction] = {}
         for voter, name in spoken.items():

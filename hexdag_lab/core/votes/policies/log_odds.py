@@ -136,7 +136,7 @@ class LogOdds(Policy):
         text = f"log-odds {score / 1000:+.3f} of more than {needed / 1000:+.3f}"
         if voted and score - out_weight > needed:
             return Opinion(Verdict.YES, text)
-        # While ballots are missing, a voter who abstained can still change hers. So count hers as open.
+        # While ballots are missing, a voter who abstained can still vote. So count that ballot as open.
         if score + out_weight + (abstained if out else 0) <= needed:
             return Opinion(Verdict.NO, f"{text}, cannot be reached any more")
         if not out:

@@ -143,7 +143,7 @@ class Supermajority(Policy):
         text = f"{_shown(c.yes / base)} of {'more than ' * self.strict}{_shown(self.q)}"
         if self._reached(c.yes, needed):
             return Opinion(Verdict.YES, text)
-        # While ballots are missing, a voter who abstained can still change hers. So count hers as open.
+        # While ballots are missing, a voter who abstained can still vote. So count that ballot as open.
         open_weight = c.out_weight + (c.abstained if c.out else 0)
         most = c.all if self.base == "all" else c.yes + c.no + open_weight
         if not self._reached(c.yes + open_weight, self.q * most):

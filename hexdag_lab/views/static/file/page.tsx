@@ -1,4 +1,4 @@
-// The page of a file: the latest answer, what waits, her cells, the history and the studies.
+// The page of a file: the latest answer, what waits, the user's cells, the history and the studies.
 // The server's side is views/session/file_pages.py.
 
 import type { ComponentChildren } from "preact";

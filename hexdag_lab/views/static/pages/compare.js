@@ -30,7 +30,7 @@ import { PassCost, SideBySide } from "./versions.js";
  * @property {string[]} graph
  * @property {string} cost
  * @property {EvidenceData | null} [evidence]
- * @property {boolean} is_of_file Whether the nodes are ours, and only the diff is of her code.
+ * @property {boolean} is_of_file Whether the nodes are ours, and only the diff is of the user's code.
  * @property {VersionPair | null} picture
  * @property {{ source: string[] | null, unseen: string[] } | null} diff
  */

@@ -1,4 +1,4 @@
-// What she can decide besides her vote: whether she knows a column when she predicts, and which parts she takes.
+// What the user decides besides the vote: whether a column is known when predicting, and which parts to take.
 
 import { useState } from "preact/hooks";
 import type { ChoicesData, ColumnQuestionData } from "../messages.d.ts";

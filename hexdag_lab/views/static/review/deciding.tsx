@@ -27,7 +27,7 @@ export const mayAct = (card: CardData) => Boolean(card.live) && !card.barred;
 export const mayProposeAgain = (card: CardData) =>
   mayAct(card) && ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
 
-/** What the user has typed into a card, and the answer to her last action. It outlasts a change of the card's form. */
+/** What the user has typed into a card, and the answer to the last action. It outlasts a change of the card's form. */
 export function useDeciding(card: CardData, acts: Acts) {
   useClock(Boolean(card.live) && (card.deadline !== null || Boolean(card.lost?.since.length)));
   const action = useAction(acts);

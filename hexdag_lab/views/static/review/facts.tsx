@@ -54,7 +54,7 @@ export function Lost({ card: { lost, live } }: Props) {
   );
 }
 
-/** What an approval costs and loses. A study's opening changes nothing of the run, and a file has no run of hers. */
+/** What an approval costs and loses. A study's opening changes nothing of the run, and a file's run is the lab's own. */
 export const Facts = ({ card }: Props) =>
   card.terms || card.file ? null : (
     <div class="effects">
@@ -183,7 +183,7 @@ export function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) 
   );
 }
 
-/** The checks of the graph, and the texts that had to be shortened. The graph of a file is not hers. */
+/** The checks of the graph, and the texts that had to be shortened. The graph of a file is not the user's. */
 export function Checks({ card: { checks, whole, file } }: Props) {
   const passed = checks.filter(({ ok }) => ok && !file).map(({ text }) => `✓ ${text}`);
   return (

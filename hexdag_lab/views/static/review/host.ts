@@ -8,7 +8,7 @@ type Overrides = {
   approve?: string;
   /** Stands in the place of the outcome and the command to pull, once the proposal is applied. */
   applied?: ComponentChildren;
-  /** Whether she has taken the applied change back. */
+  /** Whether the user has taken the applied change back. */
   isUndone?: boolean;
   /** Stands below the advice, and offers another experiment. */
   alternative?: ComponentChildren;

@@ -64,7 +64,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
     setChosen(true);
     return acts(action);
   };
-  // The smaller proposal that she has asked for takes this one's place on her screen too.
+  // The smaller proposal that the user has asked for takes this one's place on the screen too.
   useEffect(() => {
     if (hasChosen && data.next) review(data.next)?.();
   }, [hasChosen, data.next]);
@@ -198,7 +198,7 @@ function readOn(end: Element | null) {
 }
 
 function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">) {
-  // A host that writes the change says itself whether her cells have it.
+  // A host that writes the change says itself whether the cells have it.
   const { applied, isUndone } = useContext(Host);
   const approval = isUndone ? "Undone" : "✓ Approved";
   const outcome = applied && card.state === "APPLIED" ? approval : outcomeOf(card);

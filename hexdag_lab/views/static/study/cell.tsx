@@ -16,7 +16,7 @@ import {
   Answer,
   AskToCompare,
   hasFixForFailure,
-  HerCells,
+  UserCells,
   ModelErrors,
   ReportFindings,
   ReportFolds,
@@ -130,7 +130,7 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
       {review && <CellReview {...{ bench, data, update, review }} />}
       {review ? <NewText update={update} data={data} /> : fix && <ApprovedFix update={update} data={data} />}
       {step && <Starting step={step} stop={data.is_check ? undefined : () => bench.acts({ t: "cell", ask: "stop" })} />}
-      {!review && (step || !report) && <HerCells of={data.waves} />}
+      {!review && (step || !report) && <UserCells of={data.waves} />}
       <div class="folds">
         {shownReport && <ReportFolds of={shownReport} waves={step ? undefined : data.waves} />}
         {shownReport && <ModelErrors html={data.errors_html} />}

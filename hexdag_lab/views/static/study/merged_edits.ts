@@ -1,4 +1,4 @@
-// The approved edits as they apply to the open cells. Python merges them with what she has typed, saved or not.
+// The approved edits as they apply to the open cells. Python merges them with what was typed, saved or not.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { CellEdit, StudyCellData } from "../messages.d.ts";

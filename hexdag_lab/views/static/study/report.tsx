@@ -1,4 +1,4 @@
-// The report of `hx.check` in a cell: the answer, the findings with their buttons, her cells, and the folds.
+// The report of `hx.check` in a cell: the answer, the findings with their buttons, the cells, and the folds.
 
 import type { ComponentChildren } from "preact";
 import { useContext, useState } from "preact/hooks";
@@ -57,7 +57,7 @@ export const ReportFolds = ({ of, waves }: { of: ReportData; waves: CellWavesDat
     )}
     {waves && (
       <LazyFold title="Cells" kind="cells-fold">
-        <HerCells of={waves} />
+        <UserCells of={waves} />
       </LazyFold>
     )}
     {Boolean(of.edit?.method.length) && (
@@ -69,7 +69,7 @@ export const ReportFolds = ({ of, waves }: { of: ReportData; waves: CellWavesDat
   </>
 );
 
-/** Without a sandbox, the base runs only if she agrees. */
+/** Without a sandbox, the base runs only if the user agrees. */
 export function AskToCompare({ of, compare }: { of: EditData | null; compare: () => unknown }) {
   if (!of?.obstacle) return null;
   return (
@@ -84,8 +84,8 @@ export function AskToCompare({ of, compare }: { of: EditData | null; compare: ()
   );
 }
 
-/** The picture of her cells. In her notebook, a node leads to its cell. */
-export function HerCells({ of }: { of: CellWavesData | undefined }) {
+/** The picture of the user's cells. In the notebook, a node leads to its cell. */
+export function UserCells({ of }: { of: CellWavesData | undefined }) {
   const { reveal } = useContext(Host);
   const revealNode = ({ position, source }: CellNodeData) => reveal?.({ cell: position, line: null, source });
   return of ? <CellWaves of={of} reveal={reveal && revealNode} /> : null;

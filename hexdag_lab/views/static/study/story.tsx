@@ -13,7 +13,7 @@ import { entriesOf, type Entry } from "./ledger.ts";
 
 type Props = { channel: BoardChannel; data: StudyCellData; hasReview: boolean };
 
-const MAX_ROWS = 8; // besides her own code, and the steps to the best
+const MAX_ROWS = 8; // besides the user's code, and the steps to the best
 const REMARKS: Partial<Record<Entry["outcome"], [text: string, tone: string]>> = {
   best: ["best", "ok"],
   running: ["running …", "running"],
@@ -57,7 +57,7 @@ export function Story({ channel, data, hasReview }: Props) {
     </p>
   ));
   if (hasReview) {
-    const tried = entries.filter((entry) => !entry.same_as).length - 1; // without her own code
+    const tried = entries.filter((entry) => !entry.same_as).length - 1; // without the user's code
     return (
       <>
         {withoutGain}

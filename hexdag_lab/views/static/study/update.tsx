@@ -20,7 +20,7 @@ const reversed = (edit: CellEdit) => ({ ...edit, old: edit.new, new: edit.old })
 const needsEditor = (data: StudyCellData) => data.is_here && data.edits.length > 0;
 const moduleNames = (data: StudyCellData) => data.modules.map(({ name }) => name);
 
-/** Her vote and the new code push the outcome down. If she has turned to something else, the page stays. */
+/** The vote and the new code push the outcome down. If the user has turned to something else, the page stays. */
 function keepOutcomeInSight(view: HTMLElement) {
   const { top, bottom } = view.getBoundingClientRect();
   if (bottom > 0 && top < innerHeight / 2) view.querySelector(".review footer")?.scrollIntoView({ block: "nearest" });
@@ -45,8 +45,8 @@ function useNotebook(element: HTMLElement, isHere: boolean): () => OpenNotebook 
 }
 
 /**
- * The update of her cells. It follows an approval in this view, as soon as the policy agrees.
- * `onSaved` is called when her files have got the change, or have lost it again.
+ * The update of the user's cells. It follows an approval in this view, as soon as the policy agrees.
+ * `onSaved` is called when the user's files have got the change, or have lost it again.
  */
 export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask: "pull" | "undo") => void) {
   const notebook = useNotebook(bench.box, data.is_here);
@@ -56,13 +56,13 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
   const [underWay, setUnderWay] = useState<"pull" | "undo" | "">("");
   const [refused, setRefused] = useState({ proposal: "", error: "", ask: "" });
   const written = useRef(false);
-  written.current = data.are_files_written ?? written.current; // her later edit does not take the update back
+  written.current = data.are_files_written ?? written.current; // a later edit does not take the update back
   const writeFiles = async (ask: "pull" | "undo") => {
     const error = await bench.acts({ t: "cell", ask, proposal: data.proposal });
     setRefused({ proposal: data.proposal, error, ask });
     return !error;
   };
-  /** Returns whether her code has changed. */
+  /** Returns whether the user's code has changed. */
   const writeCode = async (ask: "pull" | "undo") => {
     if (!needsEditor(data)) return writeFiles(ask);
     // All or nothing: the modules are written only if the cells can be, and the cells only after the modules.
@@ -70,7 +70,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
     const edits = ask === "undo" ? present.map(reversed) : present;
     const open = notebook();
     if (!open || edits.some((edit) => open.stateOf(edit) === "edited")) return false;
-    if (!(await writeFiles(ask))) return false; // also without modules, since this records the version in her history
+    if (!(await writeFiles(ask))) return false; // also without modules, since this records the version in the history
     return open.replace(edits);
   };
   const change = async (ask: "pull" | "undo") => {
@@ -98,7 +98,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
   const hasOldCode = merged.states.includes("before");
   const hasUndone = refused.proposal === data.proposal && refused.ask === "undo" && !refused.error;
   return {
-    underWay: approved === data.proposal ? "pull" : underWay, // the update that follows her vote is about to start
+    underWay: approved === data.proposal ? "pull" : underWay, // the update that follows the vote is about to start
     isUndone: hasUndone && (hasOldCode || !written.current),
     areFilesWritten: written.current,
     wasUndo: refused.ask === "undo",
@@ -133,7 +133,7 @@ export function UpdateOutcome({ update, data }: Props) {
     );
   }
   const outcome = update.isUndone ? <b>Undone.</b> : <b class="ok">Approved.</b>;
-  const kind = update.isUndone ? "" : "primary"; // after her Undo, nothing is left to do
+  const kind = update.isUndone ? "" : "primary"; // after an Undo, nothing is left to do
   const modules = moduleNames(data).join(" and ");
   const error = update.error && (
     <span class="warn">

@@ -1,4 +1,4 @@
-// Her cells in waves. The waves wrap like words, so that a long notebook needs no scrolling, also on a phone.
+// The user's cells in waves. The waves wrap like words, so that a long notebook needs no scrolling, also on a phone.
 // The data is views/model/cell_waves.py.
 
 import { TriangleAlert, X } from "lucide-preact";

@@ -1,4 +1,4 @@
-// The lines between her cells. The browser lays the waves out, so the lines are drawn from where it has put the nodes.
+// The lines between the cells. The browser lays the waves out, so the lines are drawn from where it has put the nodes.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { CellEdgeData, CellNodeData, CellWavesData } from "../messages.d.ts";

@@ -27,7 +27,7 @@ def with_imports_on_top(source: str, known: Mapping[GlobalName, Definition], nod
 
     Args:
         source: The text.
-        known: The owner's definitions. An import stays inside if one of her functions has it there, too.
+        known: The owner's definitions. An import stays inside if one of the owner's functions has it there, too.
         nodes: The names of the nodes.
     """
     body, lines, hoisted = checked_tree(source).body, lines_of(source), list[str]()

@@ -1,9 +1,9 @@
 """Connects proposed text with the owner's names: which of them it needs, and whether it leaves them alone.
 
 In all functions, `source` is the Python text that is proposed as the code of `node`, and `module` is the module in
-which it will run. The "owner" is the user whose code it changes. `known` has her functions, classes, constants and
-imports, each as a `Definition` under its "place", which is a pair (module, name). `loaded` has the names that are there
-when the text runs, because they come with the code that it replaces.
+which it will run. The "owner" is the user whose code it changes. `known` has the owner's functions, classes, constants
+and imports, each as a `Definition` under its "place", which is a pair (module, name). `loaded` has the names that are
+there when the text runs, because they come with the code that it replaces.
 
 A definition's `lacks` says what its stored text leaves out, such as "a secret". A study "withholds" the names that lead
 to its test data; their `lacks` names the node with that data.
@@ -160,7 +160,8 @@ def _for_type_checkers(
 ) -> set[str]:
     """Return the undefined names in a text's annotations that the owner seems to import under `if TYPE_CHECKING:`.
 
-    Such an import never runs, so it is not known. It shows in that her own code has the name in annotations only."""
+    Such an import never runs, so it is not known. The sign is that the owner's code has the name only in
+    annotations."""
     undefined = {name for name in only_in_annotations(source) if name not in loaded and (module, name) not in known}
     accepted = set()
     for definition in known.values():
@@ -268,7 +269,7 @@ def check_withheld(node: str, source: str, module: str, known: Mapping[GlobalNam
 def check_imports(node: str, source: str, known: Mapping[GlobalName, Definition], *, by_owner: bool) -> None:
     """Raise `SchemaError` if an import in a text is sure to fail, or would run a file that reviewers do not see.
 
-    The owner herself may import any file."""
+    The owner, however, may import any file."""
     stored_modules = {module for (module, name), part in known.items() if name and part.kind != "withheld"}
     tree = parsed(source)
     required = set(required_imports(tree))  # not those in a `try`, which may fail
@@ -366,7 +367,7 @@ def _classes_in_text(spec: NodeSpec) -> dict[str, str]:
 def _changed_in_place(source: str, owner_names: Mapping[str, Definition]) -> Iterator[str]:
     """Yield the owner's objects that a text changes: "A.b" for `A.b = …`, and "A" for the statement `A.append(…)`.
 
-    Only code outside of functions and classes counts, except that an assignment into her modules counts anywhere."""
+    Only code outside of functions and classes counts, except that assigning into the owner's modules always does."""
     tree = parsed(source)
     plain_statements = [statement for statement in tree.body if not isinstance(statement, Function | ast.ClassDef)]
     top_level = {part for statement in plain_statements for part in ast.walk(statement)}

@@ -2,8 +2,8 @@
 
 Each text runs in a namespace of its own, before each attempt. A file has one namespace for all nodes, and runs once.
 In all functions, `source` is the text that is proposed for `node`, and `entry` is the name of its function. The owner
-is the user whose code it changes, and into whose file it is "pulled" once it is approved. Her functions, classes,
-constants and imports are each a `Definition`, whose "place" is the pair (module, name).
+is the user whose code it changes, and into whose file it is "pulled" once it is approved. The owner's functions,
+classes, constants and imports are each a `Definition`, whose "place" is the pair (module, name).
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def check_takes_effect(
         entry: The name of its function.
         module: The module whose names it can use.
         known: The owner's definitions.
-        unaffected: Those of them that the text uses, and that keep using her versions of all names.
+        unaffected: Those of them that the text uses, and that keep using the owner's versions of all names.
         nodes: The nodes that get a text in the same change.
     """
     statements = statements_in(source)
@@ -174,7 +174,7 @@ def shared_effect(
     for name in effects.changed(statement):
         if name in owner_names and name not in imported:
             return (
-                f"`{statement.headline}` would change the owner's {name} for all nodes of her file; change a copy "
+                f"`{statement.headline}` would change the owner's {name} for all nodes of that file; change a copy "
                 f"with another name, such as copy.deepcopy({name})"
             )
     return ""

@@ -1,8 +1,8 @@
-"""Follows code to the owner's definitions that it reaches: by name, through her modules, and by imports.
+"""Follows code to the owner's definitions that it reaches: by name, through modules, and by imports.
 
-The "owner" is the user whose code a graph runs. Each of her functions, classes, constants and imports is a
-`Definition`, whose "place" is the pair (module, name). The `origin` of an import from her own modules is the place that
-it imports, with the name "" for a whole module. A "file" is a definition with the whole text of a module.
+The "owner" is the user whose code a graph runs. Each of the owner's functions, classes, constants and imports is a
+`Definition`, whose "place" is the pair (module, name). The `origin` of an import from the owner's modules is the place
+that it imports, with the name "" for a whole module. A "file" is a definition with the whole text of a module.
 """
 
 from __future__ import annotations

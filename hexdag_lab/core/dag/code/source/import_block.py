@@ -90,7 +90,7 @@ def _partner(lines: list[str], block: Sequence[ImportStatement], new: ImportStat
         return None
     joinable = [part for part in block if isinstance(part, ast.ImportFrom) and _is_joinable(part)]
     modules = [module_in(part) for part in joinable]
-    if module_in(new) not in modules or modules.count(module_in(new)) > 1:  # she may write one name a line
+    if module_in(new) not in modules or modules.count(module_in(new)) > 1:  # the user may write one name a line
         return None
     partner = joinable[modules.index(module_in(new))]
     own_lines = "".join(lines[partner.lineno - 1 : partner.end_lineno])
@@ -187,7 +187,7 @@ def _package(statement: ImportStatement) -> str:
 
 
 def _order_of(peers: Sequence[ImportStatement]) -> Callable[[ImportStatement], _Key]:
-    """Return the key by which a section is sorted: `import` before `from`, unless she sorts by the module alone."""
+    """Return the key by which a section is sorted: `import` before `from`, unless the file sorts by module alone."""
     is_usual, is_by_module = (sorted(peers, key=key) == list(peers) for key in (_usual_key, _module_key))
     return _module_key if is_by_module and not is_usual else _usual_key
 
