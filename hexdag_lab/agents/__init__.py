@@ -1,6 +1,8 @@
-"""Agents: plain functions and people, and the parts that `hexdag_lab.llm` asks a language model with.
+"""The members of a lab that propose and vote: plain functions, people, and the parts of `hexdag_lab.llm.LLMAgent`.
 
-`runtime.agents.agent_runner` calls their functions."""
+A user's agent inside a node needs none of this. Begin with `agent`. The modules `model_*` and `prompt_context` ask a
+language model, and `runtime.agents.agent_runner` calls an agent's functions.
+"""
 
 from .agent import Agent, name_of
 from .human import HumanAgent

@@ -1,7 +1,9 @@
 """`hexdag-lab`: the command line. Every command is a few calls that a notebook could make, too.
 
-`commands/` has the commands. Exit codes: 0 success; 1 the run failed; 2 the command failed, with a message;
-130 interrupted.
+Begin with `main`, which builds the parser from the modules in `commands`. The other modules here print, ask questions
+at the terminal, and play the demos.
+
+Exit codes: 0 success; 1 the run failed; 2 the command failed, with a message; 130 interrupted.
 """
 
 import sys

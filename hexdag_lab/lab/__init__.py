@@ -1,4 +1,8 @@
-"""What users call: labs, runs, proposals, studies and drafts. It also follows notebooks, and pulls changes."""
+"""What users call: labs, runs, proposals, studies and drafts. It also follows notebooks, and pulls changes.
+
+Begin with `lab`, and then read `run` or `queue`. These classes send commands to the controller and read the published
+state; the rules are in `core.machine`.
+"""
 
 from .drafts.draft import SharedDraft
 from .lab import Lab

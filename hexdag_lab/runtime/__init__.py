@@ -2,4 +2,6 @@
 
 It turns effects into messages, and stores bytes. It decides nothing: the rules are in `core.machine`, and the screens
 in `views`.
+
+Begin with `leader.controller`.
 """

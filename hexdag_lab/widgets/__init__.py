@@ -1,5 +1,7 @@
 """Panel components that show a lab in your own app or in a cell.
 
+Begin with `showing`, whose widgets only display. Those of `deciding` have buttons.
+
 Example:
     >>> waves = widgets.Waves(run)
     >>> pn.Column(waves, widgets.NodeResult(run, waves.param.selected), widgets.Approvals(lab, by="dana")).servable()

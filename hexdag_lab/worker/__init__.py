@@ -3,6 +3,8 @@
 `execute` runs one attempt and sends its reports through a callback, so it depends on neither Dask nor a store. `dask`
 has the part for Dask workers, and `sandbox` confines code that nobody has approved. The contract "Worker" in
 pyproject.toml lists the layers.
+
+Begin with `execute`.
 """
 
 from .context import Note, RunContext, context

@@ -1,1 +1,4 @@
-"""Building blocks of all other parts: errors, canonical bytes, the Merkle map, the heap, the codec."""
+"""Building blocks that all other packages use: errors, the encoding of records, hashes, and the masking of secrets.
+
+Begin with `errors`, and with `codec`, whose `@record` makes a class storable in a journal.
+"""

@@ -1,1 +1,4 @@
-"""What checks and comparisons have found: findings, evidence, the one rule for a verdict, and the history of a file."""
+"""What checks and comparisons have found: findings, evidence, the one rule for a verdict, and the history of a file.
+
+Begin with `finding` and `verdict_rule`. `case_rule` says whether a proposal has fixed or broken a queue's case.
+"""

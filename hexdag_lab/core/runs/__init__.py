@@ -1,1 +1,4 @@
-"""Attempts, node states, and the impact of a graph change on work in progress."""
+"""The data of a run that the core and the workers share: tasks, reports, steps, cases, budgets and states.
+
+These are values without decisions, which are in `core.machine`. Begin with `run` and `attempt`.
+"""

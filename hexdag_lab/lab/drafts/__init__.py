@@ -1,1 +1,4 @@
-"""Drafts that several people edit together."""
+"""Drafts that several people edit together.
+
+Begin with `draft`, the class that users hold. `core.replica` merges the edits.
+"""

@@ -1,1 +1,4 @@
-"""Keeps the graph of a run in step with the cells of a notebook."""
+"""Keeps the graph of a run in step with the cells of a notebook.
+
+This is `Lab.live`. Begin with `live_graph`. `definitions` finds the nodes, and `graph_update` makes the change.
+"""

@@ -1,1 +1,4 @@
-"""Studies as people and agents hold them: their terms, their experiments, and the agents that make these."""
+"""Studies as people and agents hold them: their terms, their experiments, and the agents that make these.
+
+Begin with `study`, the class that users hold. `core.machine.studies` has the decisions.
+"""

@@ -1,1 +1,4 @@
-"""Audits, storage, and graphs from other libraries."""
+"""Maintenance of a lab: opening its store without leading it, freeing disk space, and importing graphs.
+
+The modules are independent; `storage_admin` is behind the storage commands. `@hx.tool` is in `worker.steps`.
+"""

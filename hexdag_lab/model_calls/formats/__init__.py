@@ -1,4 +1,7 @@
-"""The formats of providers' APIs. A request's path tells its format, because its host may be anybody's."""
+"""The formats of providers' APIs. A request's path tells its format, because its host may be anybody's.
+
+Begin with `format`, the base class. Each other module is one provider's API.
+"""
 
 from __future__ import annotations
 

@@ -9,4 +9,6 @@ long as `Retry-After`, the error or the rate-limit headers ask, and under a limi
 It keeps its reservation meanwhile, and costs nothing if its worker dies. A 429 that asks for over two minutes goes to
 the user's code at once, and a stream that has begun is not sent again. Until `scatter` has ruled out chance, only the
 refused calls wait.
+
+Begin with `rule`, and then read `pacer`.
 """

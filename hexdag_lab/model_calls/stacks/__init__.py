@@ -1,4 +1,7 @@
-"""The hooks into HTTP libraries, by the module that each adapts. `tests/model_calls/test_libraries.py` tries them."""
+"""The hooks into HTTP libraries, by the module that each adapts. `tests/model_calls/test_libraries.py` tries them.
+
+Begin with `httpx`, which most providers' SDKs use.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""Sends code and values to workers, and reads their results."""
+"""Sends code and values to workers, and reads their results.
+
+Begin with `shipping`. `results` reads, and `cache` finds the results of earlier runs.
+"""

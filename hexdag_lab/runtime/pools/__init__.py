@@ -1,4 +1,7 @@
-"""Pools run attempts. `pool_of` creates one from the `pool=` argument of a lab."""
+"""Pools run attempts. `pool_of` creates one from the `pool=` argument of a lab.
+
+`ports.Pool` is the interface. Begin with `inline`, the simplest pool.
+"""
 
 from __future__ import annotations
 

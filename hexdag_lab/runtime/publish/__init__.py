@@ -1,1 +1,5 @@
-"""The public view of a run: states, events, output of nodes, traces."""
+"""The read side of a run: its state as the objects that users, agents and screens read.
+
+Nothing here changes a run. Begin with `run_view`. `feed` hands new states to readers, and `cases` lists a queue's
+cases.
+"""

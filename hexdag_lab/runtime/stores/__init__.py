@@ -1,6 +1,8 @@
 """Stores keep a lab's journal, ballots and leases. `store_of` returns the store for a URL.
 
 `ports.Store` documents what every store guarantees, and `testing.conformance` checks it.
+
+Begin with `memory`, the simplest store. `sqlite` is the default.
 """
 
 from __future__ import annotations

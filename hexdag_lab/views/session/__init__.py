@@ -1,1 +1,4 @@
-"""A user's session at a screen: identity, votes, edits, and the rate of updates."""
+"""The server's side of an open screen: who is looking, what they may do, and when the screen is updated.
+
+Notebooks and the dashboard share it. Begin with `workbench`, and with `user_session` for votes and other actions.
+"""

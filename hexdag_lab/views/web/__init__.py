@@ -1,1 +1,4 @@
-"""The dashboard in a browser."""
+"""The dashboard's web server: its pages, its JSON API, and signing in.
+
+Begin with `dashboard`. `access` identifies the user.
+"""

@@ -1,1 +1,4 @@
-"""Records what a node prints and displays, for its cell in a notebook."""
+"""Records what a node prints and displays, for its cell in a notebook.
+
+Begin with `capture`.
+"""

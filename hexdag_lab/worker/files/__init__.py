@@ -1,1 +1,4 @@
-"""The files that results are made of: observing reads, and comparing the files later."""
+"""Notices which files an attempt reads, so that its result is not reused after one of them has changed.
+
+Begin with `watch`. `stamps` compares the files later.
+"""

@@ -1,1 +1,5 @@
-"""Runs the items of a map, a node with `each=`, inside its one attempt. `attempt` is the place to start."""
+"""Runs the items of a map, which is a node with `each=`, inside that node's one attempt.
+
+Begin with `attempt`. `naming` recognises an item that has run before, and `shard` is one worker's part of a map with
+`workers=`.
+"""

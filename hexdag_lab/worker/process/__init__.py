@@ -1,1 +1,5 @@
-"""What attempts share in one process: its memory, threads, imports, output and open figures."""
+"""What the attempts in one worker process share: its threads, its event loop, its memory and its output.
+
+Begin with `timeout`, which calls the user's function. `shared_loop` runs async nodes, and `withdrawal` stops an
+attempt.
+"""

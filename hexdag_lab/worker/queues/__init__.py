@@ -1,1 +1,5 @@
-"""Runs the cases of a queue."""
+"""Runs the cases of a queue on a worker, and past cases in the test of a proposal.
+
+Begin with `walker`, which takes cases through their stages. `dry_job` does so for a test, and `grading` judges the
+outcome. `core.machine.queues` has the decisions.
+"""

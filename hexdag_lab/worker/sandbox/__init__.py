@@ -4,4 +4,6 @@ In the worker, `attempt` hands a task to a warm server (`servers`) and checks wh
 The server (`server`) forks a `child`, enforces its `limits`, and never sees a task. The child confines itself with
 `landlock` and `seccomp` to the files of `access` before it loads any code. It works in a `stand_in` for the project,
 and its `observer` logs what it asks for in vain, from which the worker makes `denials`.
+
+Begin with `attempt`.
 """

@@ -1,1 +1,4 @@
-"""Tool calls and questions as steps of an attempt. `tool` is the decorator, and `invocation` is one call."""
+"""The worker's side of `@hx.tool` and of questions: announces each call to the lab, and does what the lab answers.
+
+Begin with `tool`, the decorator, and then read `invocation`, which is one call. `core.machine.steps` has the decisions.
+"""

@@ -1,1 +1,4 @@
-"""Gives an attempt the surroundings of the notebook whose run it is, and reports where that is not possible."""
+"""Gives an attempt the working folder, environment variables and library settings of the notebook that owns its run.
+
+It warns where that is not possible. Begin with `attempt`. `process` reads and sets them.
+"""

@@ -1,4 +1,7 @@
-"""The forms in which a run holds its owner's code. A new one is a file here, which `form_of` names."""
+"""The two forms in which a run holds the user's code: as nodes, or as regions of an ordinary notebook or script.
+
+Studies use this to read either in the same way. Begin with `form`. A new form is a file here, which `form_of` names.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""Agents plan, repair, revise and answer people, in turns."""
+"""Asks an agent for a plan, a repair, a revision or a reply to a person. Each such request is a *turn*.
+
+Begin with `turns`, which says when one begins and ends.
+"""

@@ -1,1 +1,5 @@
-"""Explains a run: why a node waits, the history as sentences, and cause and effect."""
+"""Explains a run: why a node waits, the history as sentences, and cause and effect.
+
+Screens, commands and agents all take their wording from here. Begin with `why`, and with `story`, which has a sentence
+for each event.
+"""

@@ -1,1 +1,4 @@
-"""Proposals from their checks to the version that they become."""
+"""The life of a proposal: it is checked, voted on, and applied as a new version.
+
+Begin with `proposals`, and then read `apply_proposal`. `kinds` has a class for each thing that can be proposed.
+"""

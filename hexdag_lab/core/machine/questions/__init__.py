@@ -1,1 +1,4 @@
-"""Questions that nodes ask people and agents, and their answers."""
+"""Questions that nodes ask people and agents, and their answers.
+
+It is all in `questions`. `core.runs.question` has the records.
+"""

@@ -1,1 +1,5 @@
-"""A queue: a run whose cases go through the graph one by one. `core.runs.cases` has its words."""
+"""The decisions of a queue: a run in which cases keep arriving, and each goes through the graph by itself.
+
+Begin with `core.runs.cases`, which defines the words, and with `state`. `leases` hands cases to workers, and `reports`
+takes their outcomes. `worker.queues` is the worker's side.
+"""

@@ -1,1 +1,4 @@
-"""Results that need not be computed again."""
+"""Decides when a stored result can be used in place of running a node again.
+
+Begin with `reuse`. `runtime.artifacts.cache` does the looking up.
+"""

@@ -1,1 +1,4 @@
-"""Trials of proposals before the vote."""
+"""Trials: a proposal's nodes run before the vote, beside the run and without changing it.
+
+Begin with `trials`, which says who may start one. `record` is what the run keeps of it.
+"""

@@ -1,1 +1,4 @@
-"""Several clusters, each in its own region, as one pool."""
+"""Several clusters, each in its own region, as one pool.
+
+Begin with `federation`.
+"""

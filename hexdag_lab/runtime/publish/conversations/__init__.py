@@ -1,1 +1,4 @@
-"""The steps of a node or an item, read as one conversation in which each message stands once."""
+"""The steps of a node or an item, read as one conversation in which each message stands once.
+
+Conversations are not stored, but built when somebody reads them. Begin with `transcript`.
+"""

@@ -1,1 +1,4 @@
-"""Writes nodes for readers: as a diff or as a module, without what a study hides."""
+"""Writes nodes for readers: as a diff or as a module, without what a study hides.
+
+Begin with `text_diff`, which makes the diff that reviewers see. `export` writes a whole graph.
+"""

@@ -1,1 +1,4 @@
-"""Code that is proposed as text. It is parsed and checked against the owner's names, and never run here."""
+"""Code that is proposed as text. It is parsed and checked against the owner's names, and never run here.
+
+Begin with `changes`, which turns texts into a change of the graph. `parsing` and `names` do the checks.
+"""
