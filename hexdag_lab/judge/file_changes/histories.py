@@ -36,7 +36,7 @@ def open_history(lab: Lab, path: str | PathLike[str]) -> FileHistory:
 
 def history_in_store(store: str, path: str | PathLike[str]) -> FileHistory:
     """Return the history of a file. A store that does not exist yet is only created to record something."""
-    address = address_of(store) or store  # she may change the directory later
+    address = address_of(store) or store  # the user may change the directory later
 
     @contextmanager
     def connect(*, creates_store: bool = False) -> Iterator[Connection]:
@@ -48,7 +48,7 @@ def history_in_store(store: str, path: str | PathLike[str]) -> FileHistory:
 
 
 def store_of_history(store: str, path: str | PathLike[str]) -> str:
-    """Return the store for a file's history: the one that she has named, or else the default one that has it.
+    """Return the store for a file's history: the one that the user has named, or else the default one that has it.
 
     A kernel runs in its notebook's folder and a command often in the project's, but both mean the same history."""
     file = Path(path).expanduser().resolve()
@@ -65,9 +65,9 @@ def store_of_history(store: str, path: str | PathLike[str]) -> str:
 
 
 def folders_with_other_labs(store: str) -> list[str]:
-    """Return the folders near the working directory that have a lab; none if she has named the store.
+    """Return the folders near the working directory that have a lab; none if the user has named the store.
 
-    A notebook's lab is in its own folder, while she often types commands in the project's."""
+    A notebook's lab is in its own folder, while the user often types commands in the project's."""
     if store != DEFAULT_STORE:
         return []
     above = [os.path.relpath(folder) for folder in _project_folders(Path.cwd())]
@@ -106,7 +106,7 @@ def file_histories(lab: Lab) -> list[FileHistory]:
 
 
 class _UnlistedLab(Lab):
-    """A lab that `hx.Lab()` does not find, since she would get one without workers that is about to be closed."""
+    """A lab that `hx.Lab()` does not find, since the user would get one without workers that is about to be closed."""
 
     def __new__(cls, *_: object, **__: object) -> Self:
         return object.__new__(cls)

@@ -29,7 +29,7 @@ def check_in_cell(
     Args:
         read: Reads the file as it is now. A button may be pressed long after this call.
         check: Runs and checks it, and tells the search how far it has come.
-        lab: Keeps the study, if she asks for one.
+        lab: Keeps the study, if the user asks for one.
         in_place: Whether the first run of that study happens in the project itself.
     """
     return Search(Path(read().path), partial(_prepare, read, lab, in_place), check).begin_check()

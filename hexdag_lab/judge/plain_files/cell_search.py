@@ -66,12 +66,12 @@ class Search(RunProgress):
         cell: The cell that shows it.
         is_here: Whether the file is the notebook of that cell.
         report: That of the file's latest run in this call; None if it has not run.
-        fix: The latest one that she has asked for.
+        fix: The latest one that the user has asked for.
         study: None until the first has opened.
         is_earlier: Whether `study` is the result of an earlier call.
         plan: That of the study that is being opened or waits, once it is known.
         findings: What the owner should know about this call.
-        may_go_unconfined: Whether she has agreed that the base of this check runs without a sandbox.
+        may_go_unconfined: Whether the user has agreed that the base of this check runs without a sandbox.
     """
 
     def __init__(
@@ -122,12 +122,12 @@ class Search(RunProgress):
 
     @property
     def is_check(self) -> bool:
-        """Whether she has asked only for a report, so that a search starts by her button alone."""
+        """Whether the user has asked only for a report, so that a search starts by the button alone."""
         return self._check is not None
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the agents wait for her: after her edit, or for *Fix it* or *Search anyway*."""
+        """Whether the agents wait for the user: after an edit, or for *Fix it* or *Search anyway*."""
         return self._waiting is not None
 
     @property
@@ -137,7 +137,7 @@ class Search(RunProgress):
 
     @property
     def shown_report(self) -> Report | None:
-        """The report in the cell. A study takes its place, unless that study is of her earlier code."""
+        """The report in the cell. A study takes its place, unless that study is of earlier code."""
         return self.report if self.shown_study is None or self._is_report_newer else None
 
     @property
@@ -199,7 +199,7 @@ class Search(RunProgress):
     # -- the three ways in which a call of `hx.improve` ends
 
     def begin(self, *, waits: bool = False) -> Study:
-        """Return a new study. If it waits for her, as it always does with `waits`, a program's first use opens it."""
+        """Return a new study. If it waits for the user, as it always does with `waits`, its first use opens it."""
         self.step = "Starting"
         outputs = self._show()
         try:
@@ -213,7 +213,7 @@ class Search(RunProgress):
         return self._handle(outputs)
 
     def go_on(self, study: Study, text: str, judge: Callable[[Search], Report] | None = None) -> Study:
-        """Return a study that is not finished. `text` is printed if no cell shows it. `judge` checks her later edit."""
+        """Return a study that is not finished. `text` is printed if no cell shows it. `judge` checks a later edit."""
         self.study = study
         outputs = self._show()
         if outputs is None:
@@ -227,7 +227,7 @@ class Search(RunProgress):
         try:
             self.report = judge(self)
             self._is_report_newer = True
-        except Refused as refused:  # her study goes on, whatever she has done to the file
+        except Refused as refused:  # the study goes on, whatever the user has done to the file
             self.findings.append(caution("outdated", f"Your edit has no verdict, because {refused}"))
         finally:
             self.show_step("")
@@ -326,7 +326,7 @@ class Search(RunProgress):
         return fix is not None and fix.report is self.report and fix.proposal.state is ProposalState.APPLIED
 
     def release(self) -> None:
-        """Free her table, because the cell has run again. IPython keeps the result of each run, and so this search."""
+        """Free the table, because the cell has run again. IPython keeps the result of each run, and so this search."""
         if self._waiting is not None:
             self._waiting = Opening(_never_opens, self._waiting.should_wait, is_current=lambda: False)
             self.report = None
@@ -361,7 +361,7 @@ def _starts_next(method: Callable[Concatenate[Study, P], T]) -> Callable[Concate
 class StudyInCell(Study):
     """The study that `hx.improve` returns in a notebook. It is always the one that its cell shows.
 
-    While its agents wait for her, it has its `plan` and `findings`. Any other use opens it."""
+    While its agents wait for the user, it has its `plan` and `findings`. Any other use opens it."""
 
     def __init__(self, search: Search, show_again: Callable[[], bool]) -> None:
         self._search, self._show_again = search, show_again

@@ -115,7 +115,7 @@ def check(
 
 
 class CheckOptions(NamedTuple):
-    """What she has asked for, beyond the file and its score. `store` has the history if there is no lab.
+    """What the user has asked for, beyond the file and its score. `store` has the history if there is no lab.
 
     Without `finds_errors`, the report does not say where the model is wrong, which saves a fit."""
 
@@ -145,7 +145,7 @@ def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, 
     """Check a file that has been read, and compare it with its base. Raises `Refused` if it fails."""
     keeper = options.store if lab is None else lab
     judge = VersionJudge(request, keeper, options.base, finds_errors=options.finds_errors, cost=options.cost)
-    # In place, she wants what the file writes.
+    # In place, the user wants what the file writes.
     if not options.in_place and (earlier := judge.earlier_result()) is not None:
         return Report(RunAgain(request, partial(_run_and_close, request, options, judge.answers)), lab, earlier)
 
@@ -189,6 +189,6 @@ def _run(
         finds_errors=options.finds_errors,
         answers=answers,
     ) as checked:
-        if checked.result.failure is not None:  # a study needs no code below its score, but her last score may be there
+        if checked.result.failure is not None:  # a study needs no code below its score, but the last score may be there
             raise checked.result.failure
         yield checked

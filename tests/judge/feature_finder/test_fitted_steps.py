@@ -1,4 +1,4 @@
-"""How words and large categories reach her model, as steps that are fitted on the training rows."""
+"""How words and large categories reach the user's model, as steps that are fitted on the training rows."""
 
 import ast
 import re

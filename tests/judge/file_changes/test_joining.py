@@ -1,4 +1,4 @@
-"""A new model joins those that she compares in separate variables, and hers stays. These only read text."""
+"""A new model joins those that are compared in separate variables, and the original stays. These only read text."""
 
 from types import SimpleNamespace
 

@@ -1,4 +1,4 @@
-"""After a built-in agent has replaced her model, nothing calls the new one by the old name. These only read text."""
+"""After a built-in agent has replaced a model, nothing calls the new one by the old name. These only read text."""
 
 import re
 from types import SimpleNamespace
@@ -26,7 +26,7 @@ def side(text, *, edited, tidied):
 
 
 def change_of(folder, *cells, modules=None, is_limited=False, not_run=()):
-    """Return the plan, her open cells and the agent's. A cell that begins with "md " is Markdown."""
+    """Return the plan, the original open cells and the agent's. A cell that begins with "md " is Markdown."""
     marked = {number: text for number, text in enumerate(cells, 1) if not text.startswith("md ")} | (modules or {})
     hers = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
     v4 = nbformat.v4

@@ -26,7 +26,7 @@ def become_user(home):
 
 
 def enter_as_user(folders, directory, scratch, **options):
-    """Enter the private copy of a project that belongs to her team."""
+    """Enter the private copy of a project that belongs to the user's team."""
     for folder in folders:
         give(folder, group=TEAM)
     give(scratch.parent)

@@ -156,7 +156,7 @@ def preparation(program):
     lines = []
     if program.is_reversed:
         lines.append("df = df[::-1]")
-    if program.is_slow:  # the study then stores her variables at the split too, to save its experiments this time
+    if program.is_slow:  # the study then stores the variables at the split too, to save its experiments this time
         lines.append("df = time.sleep(0.15) or df")
     lines.append("X, groups, label = df[['a', 'b']], df['patient'], df['label']")
     lines.append("y = label * 2 + 1" if program.is_encoded else "y = label")

@@ -55,7 +55,7 @@ def experiment(send, _, runs, texts, files):
     found = {}
 
     def search():
-        # The manual promises no more than her variables where there is no table.
+        # The manual promises no more than the user's variables where there is no table.
         places = variables_on_the_stack() if has_table else her_variables()
         seen = {id(found): found}
         for place, value in places.items():
@@ -78,7 +78,7 @@ def experiment(send, _, runs, texts, files):
 
 
 def variables_on_the_stack():
-    """Hers, and ours: the study's inputs are among them."""
+    """The user's and ours: the study's inputs are among them."""
     variables = {}
     frame = sys._getframe(2)
     while frame is not None:

@@ -1,4 +1,4 @@
-"""Her cells as a graph: its edges, its waves, its titles and its line of text. Nothing runs here."""
+"""The user's cells as a graph: its edges, its waves, its titles and its line of text. Nothing runs here."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Her evaluation as she wrote it: each kind of split and score gets a plan with her own number, and its own folds."""
+"""The evaluation as written: each kind of split and score gets a plan with the file's number, and its own folds."""
 
 import pickle
 
@@ -36,7 +36,7 @@ def deals(prepared):
 
 
 def prepare_own(tmp_path, text, **options):
-    """Prepare a script, and check what holds for each: her number, no leak, and folds without the holdout."""
+    """Prepare a script, and check what holds for each: the file's number, no leak, and folds without the holdout."""
     path = write_script(tmp_path, text)
     prepared = prepare(path, **options)
     assert prepared.plan.value == pytest.approx(her_score(path))

@@ -101,7 +101,7 @@ print(roc_auc_score(y_test, model.predict_proba(X_test)[:, 1]))
 
 @dataclass(frozen=True)
 class Columns(BuiltInExperiments):
-    """Tries the two columns that matter, her own with one more neighbour, and a fit that takes an hour."""
+    """Tries the two columns that matter, the original model with one more neighbour, and a fit that takes an hour."""
 
     name = "columns"
     title = "the picker of columns"

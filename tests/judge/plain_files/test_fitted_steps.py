@@ -1,4 +1,4 @@
-"""Whole studies in which words and a large category matter, down to the file that she runs afterwards."""
+"""Whole studies in which words and a large category matter, down to the file that the user runs afterwards."""
 
 import subprocess
 import sys

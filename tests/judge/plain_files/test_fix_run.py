@@ -1,4 +1,4 @@
-"""The run of a checked file: its fixes are proposals, and her edits are versions."""
+"""The run of a checked file: its fixes are proposals, and the user's edits are versions."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Her code against its exact text after each automatic fix. Nothing runs."""
+"""The user's code against its exact text after each automatic fix. Nothing runs."""
 
 import ast
 
@@ -15,7 +15,7 @@ SPLIT = "A, B, a, b = split(X_res, y_res, stratify=y_res)"
 RESAMPLE = ("resample_below_split", "fit_resample", "split")
 PROBA = ("predict_proba", "auc", "predict")
 
-#: The fixes, each with the ends of the names of its calls; her cells; and the fixed ones, or None.
+#: The fixes, each with the ends of the names of its calls; the user's cells; and the fixed ones, or None.
 CASES = {
     "the same scaler, after other bytes": (
         [("transform", "fit_transform#2", "fit_transform")],

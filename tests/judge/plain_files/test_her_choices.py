@@ -1,4 +1,4 @@
-"""What a change takes away from her model or asks of her project is said, whoever has made it."""
+"""What a change takes away from the user's model or asks of the project is said, whoever has made it."""
 
 from pathlib import Path
 

@@ -103,7 +103,7 @@ def test_the_cell_lists_an_undo_at_once_and_warns_of_outputs_only_if_a_cell_has_
     session.receive({"t": "hello"})
     session.receive({"t": "cell", "n": 1, "ask": "pull", "proposal": fix.id})
     until(lambda: answers == [""])
-    edit(file, "fit_transform", "transform")  # as her editor does
+    edit(file, "fit_transform", "transform")  # as the user's editor does
     shell.execution_count += cells_run
     session.receive({"t": "cell", "n": 2, "ask": "undo", "proposal": fix.id})
     until(lambda: answers == ["", ""])

@@ -74,7 +74,7 @@ def test_a_cell_that_was_run_but_not_saved_gets_a_warning(history, tmp_path, mon
     write(tmp_path / "Untitled.ipynb", [*CELLS, "hx.improve()"])
     history += [MODEL, "hx.improve()"]
     assert wait_until_saved(RunningCell("hx.improve()", "c5")) == ""
-    history += ["hx.improve(score=3)", "hx.improve()"]  # she has changed the call
+    history += ["hx.improve(score=3)", "hx.improve()"]  # the user has changed the call
     assert wait_until_saved(RunningCell("hx.improve()", "c5")) == ""
     history += [SVC, "hx.improve()"]
     assert "as it was last saved" in wait_until_saved(RunningCell("hx.improve()", "c5"))
@@ -123,7 +123,7 @@ def test_a_search_without_a_chosen_limit_is_reopened_by_her_submit_and_her_propo
         assert study.submit(cells={3: SVC}).wait().gain > 0
         assert study.terms.seconds == pytest.approx(180.1)
 
-        study.stop()  # she has ended it herself
+        study.stop()  # the user has ended it by hand
         with pytest.raises(hx.Refused, match="has ended"):
             study.submit(cells={3: SVC.replace("SVC()", "SVC(C=2)")})
         proposal = study.propose()

@@ -1,4 +1,4 @@
-"""Her table is held once, and the plan says what an experiment will need."""
+"""The user's table is held once, and the plan says what an experiment will need."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""She leaves out parts of a proposal, and answers whether she knows a column when she predicts."""
+"""The user leaves out parts of a proposal, and answers whether a column is known at prediction time."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Her files stay as they are, whatever her script does with them, and the evidence is about what she has."""
+"""The user's files stay as they are, whatever the script does with them, and the evidence is about the real ones."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""What the other files of her project list, and which of them load the model that she saves."""
+"""What the other files of the user's project list, and which of them load the saved model."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""*Run all* runs `hx.improve()` unasked. After her edit, the cell gives its verdict, and no search starts by itself."""
+"""*Run all* runs `hx.improve()` unasked. After an edit, the cell gives its verdict, and no search starts by itself."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ def test_each_run_all_after_an_edit_shows_its_verdict(history, request_of_cell, 
         assert study.plan.edit.verdict == "better"
         assert [row.id for row in lab.runs()] == [first.run.id]
 
-        # Her program opens the search. While it is unfinished, it goes on below the report of her next edit.
+        # The user's program opens the search. While it is unfinished, it goes on below the report of the next edit.
         assert study.open
         shown = study_cell(run_all(MODEL)._search)
         assert (shown["study"], shown["report"]["edit"]["verdict"]) == (study.id, "worse")

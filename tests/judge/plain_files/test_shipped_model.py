@@ -1,4 +1,4 @@
-"""A verdict is about the model that she ships, and about the number that her code computes."""
+"""A verdict is about the model that the user ships, and about the number that the code computes."""
 
 import json
 from functools import partial
@@ -49,7 +49,7 @@ def run_apart(prepared, work, rows, old="", new=""):
         return process.receive()
 
 
-#: The code below her comparison, in which the tree wins; the model's name; and the effects of the findings about it.
+#: The code below the comparison, in which the tree wins; the model's name; and the effects of the findings about it.
 SHIPPED = {
     "built again": (FINAL + DUMP, "final", []),
     "pickled": (f"{FINAL}with open('m.pkl', 'wb') as file:\n    pickle.dump(final, file)\n", "final", []),
@@ -204,7 +204,7 @@ OWN_CLASS = """class Mine:
     def save(self, path):
         np.save(path, self.line.coef_)
 """
-#: Her code, a change, and whether the saved model is then the scored one.
+#: The user's code, a change, and whether the saved model is then the scored one.
 SAVED = {
     "itself": (f"{SCORED}joblib.dump(model, 'm.pkl')\n", OTHER_ALPHA, True),
     "a clone": (SCORED + REFIT + DUMP, OTHER_ALPHA, True),

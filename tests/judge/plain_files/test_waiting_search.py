@@ -1,4 +1,4 @@
-"""A search whose score is in doubt waits for her, but only where she sees that, and never for a program."""
+"""A search whose score is in doubt waits for the user, but only where that can be seen, and never for a program."""
 
 from __future__ import annotations
 

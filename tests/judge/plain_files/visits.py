@@ -57,7 +57,7 @@ def prepare(path, **options):
 
 
 def her_score(path):
-    """The variable `score` after a plain run. Her module, if she has one, is called `steps`."""
+    """The variable `score` after a plain run. The file's module, if it has one, is called `steps`."""
     sys.path.insert(0, str(path.parent))
     try:
         with contextlib.chdir(path.parent), mock.patch.dict(os.environ):  # Polars sets variables

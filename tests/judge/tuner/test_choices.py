@@ -1,4 +1,4 @@
-"""An argument that states a requirement goes along to another model, or her kind of model stays."""
+"""An argument that states a requirement goes along to another model, or the original kind of model stays."""
 
 import ast
 
@@ -145,7 +145,7 @@ def test_her_later_code_keeps_working(call, later, models):
     ("needs", "models"),
     [
         ((), WITH_WEIGHTS - {"SVC"}),
-        (("feature_importances_",), WITH_WEIGHTS - {"SVC"}),  # her model has none, so they are another's
+        (("feature_importances_",), WITH_WEIGHTS - {"SVC"}),  # the original model has none, so they are another's
         (("coef_",), {"LogisticRegression"}),
         (("logisticregression",), {"LogisticRegression"}),
         (("the format that its loader reads",), {"LogisticRegression"}),

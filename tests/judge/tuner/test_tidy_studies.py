@@ -1,4 +1,4 @@
-"""The file that she approves is tidied, and is the one that ran whole and gave the test score."""
+"""The file that the user approves is tidied, and is the one that ran whole and gave the test score."""
 
 import asyncio
 import runpy

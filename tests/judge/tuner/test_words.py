@@ -1,4 +1,4 @@
-"""The tuner on a sparse matrix of words, and the settings of her vectorizer."""
+"""The tuner on a sparse matrix of words, and the settings of the user's vectorizer."""
 
 import pytest
 

@@ -194,7 +194,7 @@ def _is_prose(values: pd.Series) -> bool:
 
 
 def fill_gaps(feature: Feature, values: pd.Series, dialect: Dialect) -> Feature:
-    """Return a feature without missing values, which her model may refuse, and her `dropna` would remove.
+    """Return a feature without missing values, which the user's model may refuse, and `dropna` would remove.
 
     `values` are its own in the training rows."""
     median = float(values.dropna().astype(float).median())

@@ -44,7 +44,7 @@ def is_free_text(values: pd.Series) -> bool:
 
 
 def spellings(values: pd.Series, everywhere: pd.Series, dialect: Dialect) -> Iterator[Feature]:
-    """Yield the ways in which a column of categories may reach the model: by her own encoder, or by one of ours.
+    """Yield the ways in which a column of categories may reach the model: by the user's own encoder, or by one of ours.
 
     Args:
         values: The column in the training rows.
@@ -54,7 +54,7 @@ def spellings(values: pd.Series, everywhere: pd.Series, dialect: Dialect) -> Ite
     name = str(values.name)
     counts = _count_values(values)
     are_all_common = len(counts) <= MAX_CATEGORIES and counts.min() >= MIN_CATEGORY_ROWS
-    if are_all_common:  # her encoder may refuse a rare value that it has not seen
+    if are_all_common:  # the user's encoder may refuse a rare value that it has not seen
         yield Feature(name, "", (name,))
     # In a forecast, a category that only later rows have must not change the earlier forecasts.
     knows_no_future = are_all_common and everywhere.nunique() == len(counts)

@@ -87,7 +87,7 @@ class FeatureChoice:
             and (has_words or not step.has_words)
             and association(values[:, :1], self._sample.targets) > MIN_STEP_ASSOCIATION
         ]
-        # She is asked about each further column, so that has to tell something new.
+        # The user is asked about each further column, so that has to tell something new.
         of_other_columns = self._screening.promising((step for step in telling if step.sources not in stepped), chosen)
         further = [*(step for step in telling if step.sources in stepped), *of_other_columns]
         return sorted(further, key=lambda step: step.has_words)
@@ -108,7 +108,7 @@ class FeatureChoice:
 
 
 def as_step(feature: Feature) -> Feature:
-    """Return a small category's encoder as a step of her model; any other feature as it is."""
+    """Return a small category's encoder as a step of the model; any other feature as it is."""
     if not feature.group or "max_categories" in feature.setup:
         return feature
     return Feature(feature.name, "", feature.sources, weight=feature.weight, step="indicators")

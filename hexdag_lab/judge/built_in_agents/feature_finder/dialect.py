@@ -1,4 +1,4 @@
-"""`Dialect`: how her code spells things at one site, so that a new line looks like hers."""
+"""`Dialect`: how the user's code spells things at one site, so that a new line looks like the others."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ class Dialect(NamedTuple):
     """What a line can use at a site.
 
     Attributes:
-        mark: Her quotation mark.
-        pandas: Her name for that module; "" if she has none. The same for `numpy`.
+        mark: The user's quotation mark.
+        pandas: The user's name for that module; "" if there is none. The same for `numpy`.
         counted: The frame in which values may be counted; "" if new rows would get other counts.
         variables: The names that are taken.
         fitted: The frame on which an encoder may be fitted; "" in a function, which would fit it again for new rows.

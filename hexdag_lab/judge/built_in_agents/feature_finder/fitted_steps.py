@@ -1,4 +1,4 @@
-"""The steps that her model can fit on its training rows: TF-IDF for words, and target encoding for large categories."""
+"""The steps that the model can fit on its training rows: TF-IDF for words, and target encoding for large categories."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ MIN_PHRASE_SHARE = 0.2  #: of the texts, which have several words
 MIN_COMPRESSED_TERMS = 80  #: twice the components, so that each fold has enough
 MAX_COUNTED_TEXTS = 1_000
 MAX_CHARACTERS = 2_000  #: of a text, as far as the screening reads it
-#: A model that remembers people would not do as well for new ones, and she has left that column out.
+#: A model that remembers people would not do as well for new ones, and the user has left that column out.
 _PERSON = re.compile(r"(?i)patient|subject|customer|client|user|session|person|participant|member|account|employee")
 _TWO_WORDS = re.compile(r"[^\W\d]{2}\w*\W[\W\d]*[^\W\d]")  #: unlike "Store 17"
 _UNSPACED_SCRIPT = re.compile("[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]{4}")
@@ -36,7 +36,7 @@ _UNSPACED_SCRIPT = re.compile("[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u
 def steps_for(
     values: pd.Series, *, is_unused: bool, can_add_indicators: bool, was_text: bool = False
 ) -> Iterator[Feature]:
-    """Yield the fitted steps that suit a column of the training rows. If it `was_text`, she has numbered it."""
+    """Yield the fitted steps that suit a column of the training rows. If it `was_text`, the file has numbered it."""
     name = str(values.name)
     known = values.dropna()
     is_text = has_texts(values)

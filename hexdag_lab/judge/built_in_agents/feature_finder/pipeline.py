@@ -1,4 +1,4 @@
-"""What the search needs of her program. `plain_files` provides it in the sandbox."""
+"""What the search needs of the user's program. `plain_files` provides it in the sandbox."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from .reading import Regions
 
 
 class FitInput(NamedTuple):
-    """What her model would be fitted on, in one fold of the training rows.
+    """What the model would be fitted on, in one fold of the training rows.
 
     Attributes:
         given: The first argument of `fit`.
-        features: What the last step of her pipeline gets.
+        features: What the last step of the pipeline gets.
         estimator: That step.
         groups: For each row, its group or its block of time.
-        index: That of her labels or her frame; None if neither has one.
+        index: That of the labels or the frame; None if neither has one.
     """
 
     given: Any
@@ -29,17 +29,17 @@ class FitInput(NamedTuple):
 
     @property
     def has_classes(self) -> bool:
-        """Whether her model is a classifier."""
+        """Whether the model is a classifier."""
         kind = type(self.estimator)
         return hasattr(kind, "predict_proba") or hasattr(kind, "decision_function")
 
 
 class OwnerPipeline(Protocol):
-    """Her program, as one experiment has it.
+    """The user's program, as one experiment has it.
 
     Attributes:
         regions: The code that may change.
-        statements: Those of her file down to the score.
+        statements: Those of the file down to the score.
         later: Those below it.
         rows: The number of training and test rows together.
         is_ordered: Whether the test rows are a later period.
@@ -58,4 +58,4 @@ class OwnerPipeline(Protocol):
         """Return whether other code fits and predicts without an error."""
 
     def keeps_working(self, regions: Regions) -> bool:
-        """Return whether every statement of her file that works today also does with other code."""
+        """Return whether every statement of the file that works today also does with other code."""

@@ -1,4 +1,4 @@
-"""Finds the place for new lines above one of her statements."""
+"""Finds the place for new lines above one of the user's statements."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .reading import margin_of
 
 
 def insert_above(text: str, statement: ast.stmt, new_lines: Sequence[str]) -> TextEdit:
-    """Return the edit that puts lines above a statement and its comment, and next to her own new columns."""
+    """Return the edit that puts lines above a statement and its comment, and next to the file's own new columns."""
     lines = lines_of(text)
     index = statement.lineno - 1
     margin = margin_of(lines[index])

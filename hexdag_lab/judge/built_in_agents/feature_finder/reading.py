@@ -1,4 +1,4 @@
-"""Finds in her text the statements above which a line can go, and her lists of columns."""
+"""Finds in the user's text the statements above which a line can go, and the lists of columns."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _PREDICTIONS = ("predict", "predict_proba", "decision_function")
 
 
 class ColumnList(NamedTuple):
-    """A list of texts in her code.
+    """A list of texts in the user's code.
 
     Attributes:
         key: What it is known by in other versions of the code.
@@ -66,7 +66,7 @@ def margin_of(line: str) -> str:
 
 
 def quotation_mark(regions: Regions) -> str:
-    """Return the mark in which she writes the names of columns."""
+    """Return the mark in which the user writes the names of columns."""
     text = "".join(regions.values())
     return "'" if text.count("['") > text.count('["') else '"'
 

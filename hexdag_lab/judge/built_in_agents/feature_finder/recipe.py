@@ -1,4 +1,4 @@
-"""`FeatureRecipe`: new columns and their place in her code. It still applies after the model has changed."""
+"""`FeatureRecipe`: new columns and their place in the user's code. It still applies after the model has changed."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ class Feature(NamedTuple):
     Attributes:
         expression: Its pandas code; empty for a column that the frame has already.
         sources: The columns that it is made from.
-        lists: The keys of her lists of columns to which its name is added.
+        lists: The keys of the user's lists of columns to which its name is added.
         setup: The lines that run once before it, and whose result also serves new rows.
         comment: Says where a number in its code comes from.
         group: If it makes several columns, as an encoder does, the variable that has their names; else "".
         weight: By how much it has lowered the loss of the screening; None if it was not screened.
-        step: What a fitted step of her model makes of its source; "" for a line of pandas.
+        step: What a fitted step of the model makes of its source; "" for a line of pandas.
         has_many_terms: Whether its vocabulary is large. For a dense matrix, its TF-IDF then goes through TruncatedSVD.
         is_curve: Whether it only bends one column, as a square does. That helps a linear model, and no tree.
     """
@@ -64,7 +64,7 @@ class FeatureSite(NamedTuple):
 
 
 class ModelPlace(NamedTuple):
-    """Her model, by the `label` of its `EstimatorCall`. `number` counts those with the same."""
+    """The user's model, by the `label` of its `EstimatorCall`. `number` counts those with the same."""
 
     region: RegionKey
     label: tuple[str, ...]
@@ -72,22 +72,22 @@ class ModelPlace(NamedTuple):
 
 
 class StepRoute(NamedTuple):
-    """How raw columns get from her table to the fitted steps.
+    """How raw columns get from the table to the fitted steps.
 
     Attributes:
         source: The site whose frame has them.
-        target: Where they are joined to her frames; None if they stay in her table, and join some `lists`.
-        encoded: Where her training and test frames get them encoded, if her model cannot become a pipeline.
+        target: Where they are joined to the user's frames; None if they stay in the table, and join some `lists`.
+        encoded: Where the training and test frames get them encoded, if the model cannot become a pipeline.
         labels: The label variable of each frame at `encoded`, or else of each matrix at `target` that gets columns.
-        suffix: Added to the raw columns' names, if her frame has encoded columns with the same names.
+        suffix: Added to the raw columns' names, if the frame has encoded columns with the same names.
         imports: The libraries' names above the code that may change.
-        taken: The names of her variables that a new variable must avoid.
+        taken: The names of the user's variables that a new variable must avoid.
         cleaning: The calls that make plain texts of the columns.
-        target_encoder: Its code, for her labels and her scikit-learn.
-        other_steps: What her other columns need beside a sparse matrix.
-        needs_dense: Whether her code fails on a sparse matrix, whichever the model is.
-        is_beside_sparse: Whether her own matrix is sparse.
-        has_numpy: Whether she has `np` at the target.
+        target_encoder: Its code, for the user's labels and version of scikit-learn.
+        other_steps: What the other columns need beside a sparse matrix.
+        needs_dense: Whether the code fails on a sparse matrix, whichever the model is.
+        is_beside_sparse: Whether the user's own matrix is sparse.
+        has_numpy: Whether the file has `np` at the target.
     """
 
     source: FeatureSite
@@ -149,7 +149,7 @@ def _with_tuples(value: Any) -> Any:
 
 
 def quote(value: object, mark: str) -> str:
-    """Return a text or number as code, with her kind of quotation mark where that is possible."""
+    """Return a text or number as code, with the user's kind of quotation mark where that is possible."""
     code = repr(value)
     if isinstance(value, str) and "'" not in value and '"' not in value:
         return f"{mark}{code[1:-1]}{mark}"

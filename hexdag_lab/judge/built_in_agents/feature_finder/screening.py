@@ -1,4 +1,4 @@
-"""Chooses a few of many candidates, with a quick model in place of hers.
+"""Chooses a few of many candidates, with a quick model in place of the user's.
 
 As in OpenFE, candidates are ranked by what they say about the residuals, which needs no fit. As in CAAFE, the best is
 kept only if it helps on held-out rows. In the end, those go that later ones have made needless."""
@@ -30,7 +30,7 @@ class TrainingSample(NamedTuple):
     """Training rows as numbers.
 
     Attributes:
-        features: What her model gets.
+        features: What the model gets.
         targets: A column for each label, or for each of the largest classes.
         groups: Which rows stay together. If `is_ordered`, they rise with time.
     """
@@ -181,7 +181,7 @@ class Screening:
             else:
                 new = _basis_of(values - basis @ (basis.T @ values))
                 promise[feature] = _above_chance(((new.T @ residuals) ** 2).sum(), residuals, new.shape[1])
-            if len(feature.sources) > 1:  # of two that say about the same, she prefers the simpler
+            if len(feature.sources) > 1:  # of two that say about the same, the user prefers the simpler
                 promise[feature] = 0.9 * promise[feature] - PAIR_HANDICAP
             elif not feature.expression:
                 promise[feature] += 1

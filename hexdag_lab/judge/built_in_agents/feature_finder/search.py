@@ -32,7 +32,7 @@ from .wiring import Wiring, take_rows
 from .writing import write_recipe
 
 MAX_ROWS = 5_000
-MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are made from
+MAX_COLUMNS = 60  #: of the model's input, and of the columns that features are made from
 MAX_SPARSE_COLUMNS = 500
 MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
 MAX_SEPARATION = 0.9  #: the same for classes: the share of their variance that a few thresholds explain
@@ -57,7 +57,7 @@ def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int)
 
 
 def _plain_name(name: object) -> str:
-    """She may have tidied the names of her columns."""
+    """The user may have tidied the names of the columns."""
     return re.sub(r"[\W_]", "", str(name)).lower()
 
 
@@ -113,7 +113,7 @@ class _Search:
                 )
         if recipe := self._search_beside_matrix([*self._watcher.column_sites(), *self._sites], limit):
             return recipe
-        has_only_words = hasattr(self._unchanged.given, "tocsr")  # the advice about her lists would not apply
+        has_only_words = hasattr(self._unchanged.given, "tocsr")  # the advice about the user's lists would not apply
         return FeatureRecipe(obstacle="" if has_only_words else NO_ROUTE)
 
     def _table_sites(self) -> list[SeenSite]:
@@ -121,7 +121,7 @@ class _Search:
 
     def _search_at(self, seen: SeenSite, wiring: Wiring | None, positions: Matrix, limit: int) -> FeatureRecipe | None:
         """Without a `wiring`, only fitted steps are screened. None if the lines do not reach the model."""
-        # In the table's order, and each row once, although she may have oversampled.
+        # In the table's order, and each row once, although the file may have oversampled.
         _, taken = np.unique(positions, return_index=True)
         taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
         rows = seen.frames[0].iloc[positions[taken]]
@@ -183,7 +183,7 @@ class _Search:
         return None
 
     def _search_beside_matrix(self, sites: Sequence[SeenSite], limit: int) -> FeatureRecipe | None:
-        """Her model may get only her own vectorizer's matrix. The index of the labels still tells its rows."""
+        """The model may get only the matrix of the user's vectorizer. The index of the labels still tells its rows."""
         seen = max(reversed(sites), key=self._merit, default=None)
         if seen is None or any(predictions_of_new_rows(self._pipeline.later)):
             return None
@@ -195,7 +195,7 @@ class _Search:
         return recipe if recipe and (recipe.features or recipe.obstacle) else None
 
     def _source_of_steps(self, seen: SeenSite) -> SeenSite:
-        """Further up, a column that she encodes as numbers may still have its words."""
+        """Further up, a column that the file encodes as numbers may still have its words."""
 
         def count_texts(site: SeenSite) -> int:
             frame = site.frames[0]
@@ -230,13 +230,13 @@ class _Search:
         return candidates
 
     def _is_encoded(self, values: pd.Series, unused: Sequence[str]) -> bool:
-        """Whether a fitted step may have the column already: hers, or that of an earlier search."""
+        """Whether a fitted step may have the column already: one of the user's, or of an earlier search."""
         if self._has_fitted_steps:
             return True
         return values.name not in unused and "Vectorizer(" in self._code and has_texts(values) and is_free_text(values)
 
     def _merit(self, seen: SeenSite) -> tuple[int, ...]:
-        """The best site is the last at which her table still has the unused columns, and is not yet divided."""
+        """The best site is the last at which the table still has the unused columns, and is not yet divided."""
         frame = seen.frames[0]
         unused = sum(not ID_NAME.search(name) for name in self._columns(seen, "unused"))
         only_shows = isinstance(seen.statement, ast.Expr) and "inplace" not in ast.unparse(seen.statement)
@@ -303,7 +303,7 @@ def _sources_of_label(
         new = set(feature.sources).intersection(unused)
         if len(feature.sources) < 2 or not new or not _is_label(values, targets):
             continue
-        # A column that tells it alone is one that she uses or has allowed.
+        # A column that tells it alone is one that the user uses or has allowed.
         if not any(_is_label(rows[name], targets) for name in feature.sources):
             sources |= new
     return sources

@@ -1,4 +1,4 @@
-"""Watches one run of her code, to see which frames it has above each statement."""
+"""Watches one run of the user's code, to see which frames it has above each statement."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ _HOOK = "_hexdag_note_frames"
 
 
 class SeenSite(NamedTuple):
-    """A site, and what her code has there.
+    """A site, and what the code has there.
 
     Attributes:
         frames: The values of its variables.
         callers: The functions that it is in.
-        shown: The variables with which she has shown a frame above, as in `df[FEATURES].describe()`.
+        shown: The variables with which the file has shown a frame above, as in `df[FEATURES].describe()`.
     """
 
     site: FeatureSite
@@ -45,7 +45,7 @@ class SeenSite(NamedTuple):
 
 
 class StackSite(NamedTuple):
-    """A statement before the fit. The variables of its site are her matrices, with the training rows first.
+    """A statement before the fit. The variables of its site are the file's matrices, with the training rows first.
 
     Attributes:
         labels: For each matrix, the variable of its labels.
@@ -66,10 +66,10 @@ class _PassedStatement(NamedTuple):
 
 
 class SiteWatcher:
-    """Runs her code with a call above each statement.
+    """Runs the user's code with a call above each statement.
 
     Attributes:
-        text_columns: The columns that have had texts, although she may number them further down.
+        text_columns: The columns that have had texts, although the user may number them further down.
     """
 
     def __init__(self, pipeline: OwnerPipeline) -> None:
@@ -90,7 +90,7 @@ class SiteWatcher:
         for region, text in self._pipeline.regions.items():
             calls = {node: f"{_HOOK}({region!r}, {key!r})" for key, node in self._statements[region].items()}
             watched[region] = edited(text, [insert_above(text, node, [call]) for node, call in calls.items()])
-        setattr(builtins, _HOOK, self._note)  # her modules see it too
+        setattr(builtins, _HOOK, self._note)  # the user's modules see it too
         try:
             self._fit = self._pipeline.run_to_fit(watched)
         finally:
@@ -102,9 +102,9 @@ class SiteWatcher:
         return list(self._column_sites.values())
 
     def stack_sites(self, callers: frozenset[str]) -> list[StackSite]:
-        """Return where her matrices can get further columns, within some functions. Call `sites` first.
+        """Return where the matrices can get further columns, within some functions. Call `sites` first.
 
-        The first is right below the lines that make them, so that her model's cell can still be run twice."""
+        The first is right below the lines that make them, so that the model's cell can still be run twice."""
         last = self._last_stack_site(callers)
         if last is None:
             return []
@@ -179,7 +179,7 @@ class SiteWatcher:
     def _twins(
         self, name: str, frames: Mapping[str, pd.DataFrame], statement: ast.stmt
     ) -> Iterator[tuple[str, pd.DataFrame]]:
-        """Yield the frames with other rows of the same kind, such as her test rows, if the code below uses them."""
+        """Yield the frames with other rows of the same kind, such as the test rows, if the code below uses them."""
         frame = frames[name]
         for other_name, other in frames.items():
             shared = frame.columns.intersection(other.columns)

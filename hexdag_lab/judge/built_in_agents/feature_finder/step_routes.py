@@ -1,4 +1,4 @@
-"""Finds by trial how raw columns get to a fitted step of her model, without breaking the rest of her file."""
+"""Finds by trial how raw columns get to a fitted step of the user's model, without breaking the rest of the file."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from .writing import write_recipe
 MAX_TARGETS = 2  #: places at which the columns are joined
 MAX_KEPT_ROUTES = 3
 MAX_UNSCALED = 10  #: with a larger value in another column, logistic regression does not converge on words
-MAX_DUMMY_CELLS = 20_000_000  #: rows times columns that her `get_dummies` may make of the raw columns
+MAX_DUMMY_CELLS = 20_000_000  #: rows times columns that the user's `get_dummies` may make of the raw columns
 MIN_FRACTIONAL_SHARE = 0.5  #: of the labels, so that no part of the rows has only whole numbers
 ROUTING_SECONDS = 20.0
 _LIBRARIES = ("sklearn", "lightgbm", "xgboost", "catboost", "scipy")
@@ -35,11 +35,11 @@ class StepRouter:
     """The ways from one site to the model, the most readable first.
 
     Args:
-        pipeline: Her program.
+        pipeline: The user's program.
         source: The site whose frame has the raw columns.
         sites: All at which a line may go, in the order in which they are passed.
-        stacks: Where her matrices can get further columns.
-        unchanged: What her model gets today.
+        stacks: Where the matrices can get further columns.
+        unchanged: What the model gets today.
         rows: For each of those rows, its label in the index of the source.
     """
 
@@ -114,7 +114,7 @@ class StepRouter:
         return not has_many_classes and all(step.step == "means" for step in steps)
 
     def _first_divided(self, stack: StackSite) -> FeatureSite | None:
-        """Return the first place that has her training rows and her test rows as frames."""
+        """Return the first place that has the training rows and the test rows as frames."""
         sites = (seen for seen in self._sites_below() if len(seen.frames) > 1)
         return next((seen.site for seen in sites if seen.frames[0].index.equals(stack.index)), None)
 
@@ -138,7 +138,7 @@ class StepRouter:
         )
 
     def _models(self) -> Iterator[ModelPlace]:
-        """She may construct its class several times. The scored one is usually the last."""
+        """The file may construct its class several times. The scored one is usually the last."""
         calls = estimator_calls(self._pipeline.regions, self._imports)
         for call in reversed(calls):
             if call.name == type(self._unchanged.estimator).__name__:
@@ -146,7 +146,7 @@ class StepRouter:
                 yield ModelPlace(call.place, call.label, alike.index(call))
 
     def _keeping_routes(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
-        """The columns stay in her frame, and join her lists. `get_dummies` would make a column of each text."""
+        """The columns stay in the user's frame, and join the lists. `get_dummies` would make a column of each text."""
         if recipe.site != self._source.site or not all(set(columns) <= set(frame) for frame in self._source.frames):
             return
         has_dummies = any("get_dummies" in text for text in self._pipeline.regions.values())
@@ -157,7 +157,7 @@ class StepRouter:
             yield route._replace(lists=lists)
 
     def _joining_routes(self, route: StepRoute, columns: Sequence[str]) -> Iterator[StepRoute]:
-        """The columns are set aside, and joined to the frame that she splits, or else to its parts."""
+        """The columns are set aside, and joined to the frame that the file splits, or else to its parts."""
         given = self._unchanged.given
         is_frame = isinstance(given, pd.DataFrame)
         if not self._is_aligned(given.index if is_frame else self._unchanged.index):
@@ -184,7 +184,7 @@ def _width(fit: FitInput) -> int:
 
 
 def _imports_above(pipeline: OwnerPipeline) -> dict[str, str]:
-    """Return the libraries' names that her file imports above the code that may change."""
+    """Return the libraries' names that the file imports above the code that may change."""
     changeable = {ast.dump(node) for text in pipeline.regions.values() for node in nodes_in(text)}
     imports = imported_names(statement for statement in pipeline.statements if ast.dump(statement) not in changeable)
     return {name: path for name, path in imports.items() if path.partition(".")[0] in _LIBRARIES}

@@ -1,4 +1,4 @@
-"""Writes fitted steps into her text: the lines that carry raw columns to the model, and the transformer for them."""
+"""Writes fitted steps into the text: the lines that carry raw columns to the model, and the transformer for them."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ class _StepWriter:
     # -- the raw columns
 
     def _carry(self) -> None:
-        """Take the columns past her drops and encoders, and join them by the index."""
+        """Take the columns past the file's drops and encoders, and join them by the index."""
         route = self._route
         if route.target is None:
             return
@@ -183,7 +183,7 @@ class _StepWriter:
             else:
                 yield from (f"{start}{entry.transformer},", f" {entry.columns}),")
 
-    # -- within her model
+    # -- within the model
 
     def _wrap(self) -> tuple[RegionKey, int]:
         call = self._call
@@ -198,12 +198,12 @@ class _StepWriter:
             return region, transformer.lineno
 
         variable = self._free_name("encoder")
-        # The tuner may make a dense matrix sparse, so that needs them too, unless her own steps follow.
+        # The tuner may make a dense matrix sparse, so that needs them too, unless the user's own steps follow.
         others = list(self._route.other_steps) if self._words and not (pipeline and pipeline.steps) else []
         if pipeline is None:
             start, end = span(text, call.node)
             self._edits[call.place] += TextEdit(start, start, f"make_pipeline({variable}, "), TextEdit(end, end, ")")
-        elif self._is_sparse and pipeline.steps:  # her scaler would refuse a sparse matrix, and spoil the weights
+        elif self._is_sparse and pipeline.steps:  # the scaler would refuse a sparse matrix, and spoil the weights
             others = [text[slice(*span(text, step))] for step in pipeline.steps]
             self._replace_steps(call.place, pipeline, variable, len(pipeline.steps))
         else:
@@ -230,7 +230,7 @@ class _StepWriter:
         self._edits[region].append(TextEdit(start, end, item + separator))
 
     def _extend(self, region: RegionKey, transformer: ast.Call) -> None:
-        """Add the steps to her own column transformer."""
+        """Add the steps to the user's own column transformer."""
         text = self._regions[region]
         keywords = {keyword.arg: keyword.value for keyword in transformer.keywords}
         first = transformer.args[0] if transformer.args else keywords["transformers"]
@@ -246,7 +246,7 @@ class _StepWriter:
             new_items.append("sparse_threshold=0,")
         lines = "".join(f"\n{margin}{line}" for line in new_items)
         rest = text[end:].partition("\n")[0]
-        if rest.partition("#")[0].strip() == ",":  # her comment stays with her step
+        if rest.partition("#")[0].strip() == ",":  # the user's comment stays with the step
             self._edits[region].append(TextEdit(end + len(rest), end + len(rest), lines))
         else:
             self._edits[region].append(TextEdit(end, end, "," + lines.removesuffix(",")))
@@ -254,10 +254,10 @@ class _StepWriter:
             _, last = span(text, (transformer.keywords or transformer.args)[-1])
             self._edits[region].append(TextEdit(last, last, ", sparse_threshold=0"))
 
-    # -- in her frames
+    # -- in the frames
 
     def _encode_in_place(self, site: FeatureSite) -> tuple[RegionKey, int]:
-        """Each column keeps its name and its place, so her plot of importances still fits."""
+        """Each column keeps its name and its place, so a plot of importances still fits."""
         [entry] = self._entries()
         variable = self._free_name("encoder")
         training, *others = (f"{frame}[{entry.columns}]" for frame in site.frames)
@@ -268,10 +268,10 @@ class _StepWriter:
         ]
         return self._insert_once(site, lines)
 
-    # -- beside her matrix
+    # -- beside the matrix
 
     def _stack(self) -> tuple[RegionKey, int]:
-        """Her matrix has lost its index, but her labels still have it."""
+        """The matrix has lost its index, but the labels still have it."""
         route = self._route
         assert route.target is not None
         columns = self._set_aside()
@@ -293,7 +293,7 @@ class _StepWriter:
             lines.insert(0, "import numpy as np")
         return self._insert_once(route.target, lines)
 
-    # -- her text
+    # -- the user's text
 
     def _insert(self, site: FeatureSite, lines: Sequence[str]) -> None:
         text = self._regions[site.region]

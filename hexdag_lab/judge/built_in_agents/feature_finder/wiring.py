@@ -1,4 +1,4 @@
-"""Finds by trial how a column gets from a site to her model, so it does not matter how she chooses her columns."""
+"""Finds by trial how a column gets from a site to the model, so it does not matter how the file chooses its columns."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class Wiring:
         """Return a feature with the lists that must name it; None if it cannot reach the model. Call `trace` first."""
         if feature.expression:
             connected = feature._replace(lists=self._numeric_lists)
-            # Her list may stand where there is no frame yet to fit an encoder on.
+            # The user's list may stand where there is no frame yet to fit an encoder on.
             return connected if not feature.group or self.delivers([connected]) else None
         is_numeric = self._frame[feature.name].dtype.kind in "biuf"
         having = {columns.key for columns in self._lists() if feature.name in columns.names}
@@ -111,7 +111,7 @@ class Wiring:
             kinds = [self._frame[name].dtype.kind for name in columns.names if name in self._frame]
             return float(np.mean([(kind in "biuf") == is_numeric for kind in kinds])), len(kinds)
 
-        # A list that she has written twice, as for her training and test rows, must stay the same in both places.
+        # A list that the user has written twice, as for the training and test rows, must stay the same in both places.
         copies: dict[tuple[str, ...], list[str]] = {}
         for columns in sorted(self._lists(), key=likeness, reverse=True):
             copies.setdefault(columns.names, []).append(columns.key)
@@ -129,7 +129,7 @@ def _count_texts(frame: pd.DataFrame) -> int:
 
 
 def _positions_in(table: Any, count: int) -> Matrix | None:
-    """Read the two tracers, which she may have scaled. The first gives the distances of rows, the second the offset."""
+    """Read the two tracers, which may be scaled. The first gives the distances of rows, the second the offset."""
     if isinstance(table, pd.DataFrame) and "tracer_a" in table and "tracer_b" in table:
         table = table[["tracer_a", "tracer_b"]]
     elif hasattr(table, "tocsc"):

@@ -1,4 +1,4 @@
-"""Writes a recipe into her text, and leaves every other character as it is."""
+"""Writes a recipe into the user's text, and leaves every other character as it is."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ def write_recipe(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str
 
 
 def _kept_for(steps: Sequence[Feature], route: StepRoute, mark: str) -> Iterator[Feature]:
-    """Yield the raw columns of some steps, if they reach the model within her own frame."""
+    """Yield the raw columns of some steps, if they reach the model within the user's frame."""
     if route.target is not None:
         return
     for name in dict.fromkeys(step.sources[0] for step in steps):
         yield Feature(name, "", (name,), route.lists)
-        # Her own `fillna(0)` would put numbers among the texts of an encoder.
+        # The user's own `fillna(0)` would put numbers among the texts of an encoder.
         needs_texts = any(step.step != "means" for step in steps if name in step.sources)
         if route.cleaning and (needs_texts or "astype" in route.cleaning):
             cleaning = route.cleaning.replace('"', mark)
@@ -118,7 +118,7 @@ def _can_move_up(text: str, above: ast.stmt, statement: ast.stmt, recipe: Featur
 
 
 def _setup_lines(text: str, statement: ast.stmt, features: Sequence[Feature]) -> list[str]:
-    """Two encoders share their import, also with a line of hers above."""
+    """Two encoders share their import, also with one of the user's lines above."""
     above = {ast.unparse(node) for node in statements_in(text) if node.lineno < statement.lineno}
     lines = dict.fromkeys(line for feature in features for line in feature.setup.splitlines())
     return sorted((line for line in lines if line not in above), key=lambda line: not line.startswith("from "))
@@ -158,7 +158,7 @@ def _assignment(feature: Feature, mark: str) -> str:
 
 
 def _extend(text: str, columns: ColumnList, items: Sequence[str]) -> TextEdit:
-    """New names get a line each if hers have, and else fill the line."""
+    """New names get a line each if the existing ones have, and else fill the line."""
     elements = columns.node.elts
     start, end = span(text, elements[-1])
     line_start = text.rfind("\n", 0, start) + 1

@@ -275,7 +275,7 @@ def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mappi
 
 
 def _is_held_by_comparison(plan: FilePlan, hers: TunedCode) -> bool:
-    """Whether she compares her model with others in a way that no further one can join."""
+    """Whether the user compares the model with others in a way that no further one can join."""
     space = SearchSpace(hers, ModelInput())
     other = next((model for model in space.models() if model != space.own), None)
     if other is None:
@@ -284,11 +284,11 @@ def _is_held_by_comparison(plan: FilePlan, hers: TunedCode) -> bool:
 
 
 def _joins_comparison(plan: FilePlan | None, hers: _CodeTexts, space: SearchSpace, candidate: Candidate) -> bool:
-    """Whether a candidate's model is added to those that she compares, and so replaces none."""
+    """Whether a candidate's model is added to those that the user compares, and so replaces none."""
     if plan is None or space.own != plan.model.class_name or candidate.model == space.own:
         return False
     texts = {**space.texts, **space.texts_for(candidate)}
-    with suppress(RecursionError):  # an expression of hers is too deep to follow
+    with suppress(RecursionError):  # an expression in the user's code is too deep to follow
         return tidy(plan, hers, hers, texts, Tidying(), is_built_in=True).keeps_hers
     return False
 

@@ -1,4 +1,4 @@
-"""`OwnerChoices`: the arguments of her model that state a requirement, and how another family spells them."""
+"""`OwnerChoices`: the arguments of the user's model that state a requirement, and how another family spells them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from . import families, writing
 from .families import Family
 from .reading import EstimatorCall, literal
 
-_TUNED_KINDS = ("loss", "class weights")  #: the tuner writes these itself where she has not
+_TUNED_KINDS = ("loss", "class weights")  #: the tuner writes these itself where the user has not
 _OF_SKLEARN = {"absolute": "absolute_error", "quantile": "quantile", "poisson": "poisson", "gamma": "gamma"}
 #: By family, the argument for a quantile, and the names of the losses.
 _LOSSES = (
@@ -24,7 +24,7 @@ _LOSSES = (
 
 
 class OwnerChoices(NamedTuple):
-    """What a model in the place of hers has to obey.
+    """What a model in the place of the original has to obey.
 
     Attributes:
         stated: The requirements by their arguments.
@@ -66,7 +66,7 @@ class OwnerChoices(NamedTuple):
         return carried
 
     def _translate(self, name: str, family: Family) -> dict[str, str] | None:
-        """Return the arguments by which a family states one of her requirements; None if it cannot."""
+        """Return the arguments by which a family states one of the user's requirements; None if it cannot."""
         code = self.text[slice(*writing.span(self.text, self.call.arguments[name]))]
         requirement = self.stated[name]
         if family is self.call.family:
@@ -130,7 +130,7 @@ class OwnerChoices(NamedTuple):
 
 
 def choices_of(call: EstimatorCall, text: str, hers: Collection[str] | None = None) -> OwnerChoices:
-    """Return the choices in a call. `hers` are the kinds that her unchanged code has, if that is known."""
+    """Return the choices in a call. `hers` are the kinds that the unchanged code has, if that is known."""
     stated = requirements_in({name: literal(value) for name, value in call.arguments.items()})
     if hers is not None:
         tuners_kinds = set(_TUNED_KINDS).difference(hers)

@@ -340,7 +340,7 @@ def weight_knobs(family: Family, metric: str) -> dict[str, Knob]:
 
 
 def loss_knobs(losses: Losses, metric: str, *, has_positive_labels: bool) -> dict[str, Knob]:
-    """Return the argument with the losses that may suit a metric. One of her own may be of any kind."""
+    """Return the argument with the losses that may suit a metric. A custom metric may be of any kind."""
     others = []
     if not re.search("squared|r2|variance|msl?e", metric.lower()):
         others.append(losses.absolute)

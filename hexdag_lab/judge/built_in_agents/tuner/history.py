@@ -27,8 +27,8 @@ _FIND_ROUNDS = """import json
 from hexdag_lab.built_in_agents.tuner.rounds import find_rounds
 rounds = find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f}, {texts!r})
 print(json.dumps([{model!r}, {arguments!r}, rounds]))"""
-MAX_LOOK_LENGTH = 40_000  #: characters of her code, so that the cell of a look is accepted
-FAST_SHARE = 1 / 40  #: of the study's time, up to which an experiment with her own model is fast
+MAX_LOOK_LENGTH = 40_000  #: characters of the user's code, so that the cell of a look is accepted
+FAST_SHARE = 1 / 40  #: of the study's time, up to which an experiment with the original model is fast
 ROUNDS_SHARE = 0.4  #: of a candidate's time, that its first settings may take; their successors have more trees
 
 _CodeReader = Callable[[Dag], tuple[Mapping[TextKey, str], Mapping[str, Mapping[str, object]]]]
@@ -115,7 +115,7 @@ def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
     try:
         model, arguments, rounds = json.loads(look.output.strip().rpartition("\n")[2])
         return RoundsQuestion(model, tuple(map(tuple, arguments))), int(rounds)
-    except (ValueError, TypeError):  # it has failed or was stopped, or her model has no `fit`
+    except (ValueError, TypeError):  # it has failed or was stopped, or the model has no `fit`
         return None
 
 

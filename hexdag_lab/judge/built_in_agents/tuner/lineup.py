@@ -33,7 +33,7 @@ class SearchFacts(NamedTuple):
     """What the study has shown so far.
 
     Attributes:
-        is_hers_fast: Whether an experiment with her own model takes little of the time.
+        is_hers_fast: Whether an experiment with the original model takes little of the time.
         failed: The classes that have only failed.
         too_slow: Those that have only run out of time.
         rounds: The numbers of trees that were found for this code.
@@ -54,10 +54,10 @@ class Lineup(NamedTuple):
 
     Attributes:
         present: The family of the model in this version of the code.
-        hers: That in the unchanged code. What it cannot take itself, her pipeline has dealt with.
+        original: The family in the unchanged code. What it cannot take itself, the user's pipeline has dealt with.
         rows: The number of training rows; 0 if it is not known.
-        keeps_model: Whether the owner has asked for her kind of model.
-        unlisted: The libraries that it could use, and that her project does not list.
+        keeps_model: Whether the owner has asked for the same kind of model.
+        unlisted: The libraries that it could use, and that the user's project does not list.
     """
 
     present: Family
@@ -124,12 +124,12 @@ class Lineup(NamedTuple):
         return family.class_for(self.task) in self.facts.failed
 
     def obstacles(self) -> list[str]:
-        """Return her arguments because of which no other kind of model is tried."""
+        """Return the user's arguments because of which no other kind of model is tried."""
         if self.usage.is_searched or self.keeps_model or len(self.models()) > 1:
             return []
         free = self._replace(choices=self.choices._replace(stated={}, hidden=()))
         rivals = [families.BY_CLASS[name][0] for name in free.models()]
-        if len(rivals) <= 1:  # her arguments are not the cause
+        if len(rivals) <= 1:  # the user's arguments are not the cause
             return []
         by_rival = filter(None, map(self.choices.obstacles, rivals))
         return min(by_rival, key=len, default=[])

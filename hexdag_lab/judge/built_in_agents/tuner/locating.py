@@ -56,7 +56,7 @@ def scored_calls(
     old_labels = {call.label for call in old_calls}
     if successor is not None and all(call.label in old_labels for call in calls):
         return [successor]
-    # Another agent has renamed the model, or has made a new one, which it may score in place of hers.
+    # Another agent has renamed the model, or has made a new one, which it may score in place of the original.
     reaching = reaching_score(calls, texts, score)
     newcomers = [call for call in reaching if call.label not in old_labels]
     if successor is not None and (successor in reaching or not newcomers):
@@ -101,12 +101,12 @@ def reaching_score(calls: Sequence[_Call], texts: Mapping[TextKey, str], score: 
 
 
 def _members_of(name: str, calls: Sequence[EstimatorCall], texts: Mapping[TextKey, str]) -> list[EstimatorCall] | None:
-    """The estimators of an ensemble, or of a class of hers; None if the code no longer constructs that."""
+    """The estimators of an ensemble, or of a user-defined class; None if the code no longer constructs that."""
     statements = _statements(texts)
     for index, statement in reversed(list(enumerate(statements))):
         for node in ast.walk(statement):
             if isinstance(node, ast.Call) and called_name(node) == name:
-                # Without the imports, a name leads to its definition in her module.
+                # Without the imports, a name leads to its definition in the user's module.
                 above = [other for other in statements[:index] if not isinstance(other, ast.ImportFrom)]
                 if isinstance(statement, ast.FunctionDef):
                     above += [other for other in statement.body if other.lineno < node.lineno]

@@ -25,20 +25,20 @@ VALIDATION_PARTS = 5
 MIN_VALIDATION_ROWS = 600  #: with fewer in one part, further parts are scored too
 MAX_SCORED_PARTS = 3
 MIN_GAIN = 0.001  #: of the loss, for which more trees are worth their time
-MORE_ROWS = 1.2  #: her model is fitted on more rows than these, and can then use more trees
+MORE_ROWS = 1.2  #: the model is fitted on more rows than these, and can then use more trees
 
 
 def find_rounds(
     pipeline: Any, model: str, arguments: Mapping[str, KnobValue], seconds: float, texts: Mapping[TextKey, str] = {}
 ) -> int | None:
-    """Return the number of trees for a class with some arguments; None if her model's `fit` is not reached.
+    """Return the number of trees for a class with some arguments; None if the model's `fit` is not reached.
 
     Args:
-        pipeline: Her program, as the feature finder gets it.
+        pipeline: The user's program, as the feature finder gets it.
         model: The name of the class.
         arguments: Its settings, without the number of trees.
         seconds: What one fit may take. The number is lowered to that.
-        texts: What to run in the place of some of her code.
+        texts: What to run in the place of some of the code.
     """
     with (
         redirect_stdout(io.StringIO()),

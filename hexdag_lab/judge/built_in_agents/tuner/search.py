@@ -44,7 +44,7 @@ def next_candidate(
     """Return what to try next, and the reason. The same history and seed give the same answer.
 
     `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has.
-    `keeps_hers` tells whether a new model would join her comparison of models, and so replace none."""
+    `keeps_hers` tells whether a new model would join the file's comparison of models, and so replace none."""
     # A faster leader needs less time for its verdict, so `allowed` may grow. What was too slow then gets another try.
     history = [past for past in history if not (past.is_too_slow and RETRY_MARGIN * past.seconds < allowed)]
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}

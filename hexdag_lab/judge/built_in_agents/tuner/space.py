@@ -23,7 +23,7 @@ from .usage import OwnSearch, usage_of, with_loaders
 from .vectorizers import Vectorizers
 
 UNKNOWN = "auto"  #: the value of an argument that depends on the task, or comes with `**params`; it is never written
-WORDS = -1  #: stands for her vectorizers, among the indices of estimators
+WORDS = -1  #: stands for the user's vectorizers, among the indices of estimators
 _MODULES = {
     "make_pipeline": "sklearn.pipeline",
     "SimpleImputer": "sklearn.impute",
@@ -45,9 +45,9 @@ class TunedCode(NamedTuple):
         rows: The number of training rows; 0 if it is not known.
         model: What the first run of a file has shown of its model.
         keeps_model: Whether no other kind of model may be tried.
-        project: What the rest of her project expects.
+        project: What the rest of the user's project expects.
         is_tidied: Whether its study tidies each change, and so removes unused imports itself.
-        keeps_inputs: Whether other code of hers prepares the model's input too.
+        keeps_inputs: Whether other code in the file prepares the model's input too.
     """
 
     texts: Mapping[TextKey, str]
@@ -72,7 +72,7 @@ class Candidate(NamedTuple):
 
     @property
     def words(self) -> dict[str, KnobValue]:
-        """The settings of her vectorizers."""
+        """The settings of the user's vectorizers."""
         return {name: value for (where, name), value in self.values.items() if where == WORDS}
 
 
@@ -120,7 +120,7 @@ class SearchSpace:
             self._lineup = self._lineup._replace(usage=self._lineup.usage._replace(is_searched=False))
 
     def _exhausted_search(self) -> OwnSearch | None:
-        """Her search, if it leaves nothing to tune, or has no grid. Other models are then tried without that grid."""
+        """The search, if it leaves nothing to tune, or has no grid. Other models are then tried without that grid."""
         search = self._lineup.usage.search if self._lineup else None
         if self._code.keeps_model:
             return None
@@ -161,7 +161,7 @@ class SearchSpace:
 
     @cached_property
     def _her_kinds(self) -> set[str] | None:
-        """The kinds of requirement in her unchanged code. A loss that the tuner has written is none."""
+        """The kinds of requirement in the unchanged code. A loss that the tuner has written is none."""
         if self._code.model is None:
             return None
         texts = dict(self._code.model.texts)
@@ -207,12 +207,12 @@ class SearchSpace:
         return self._lineup.restrictions() if self._lineup else []
 
     def obstacles(self) -> list[str]:
-        """Return her arguments because of which no other kind of model is tried."""
+        """Return the user's arguments because of which no other kind of model is tried."""
         return self._lineup.obstacles() if self._lineup else []
 
     def steps(self, model: str) -> list[str]:
         """Return the preprocessing that a model needs besides the owner's."""
-        if self.is_searched and model == self.own:  # the keys of her grid would not fit a pipeline
+        if self.is_searched and model == self.own:  # the keys of the user's grid would not fit a pipeline
             return []
         return self._lineup.steps(families.BY_CLASS[model][0]) if self._lineup else []
 
@@ -433,7 +433,7 @@ class SearchSpace:
         return [*edits, *writing.after_steps(text, call, steps)] if steps else edits
 
     def _winning_name(self, call: EstimatorCall, argument: str) -> str:
-        """The name that overrides an argument in `**params`: the one that her dicts have, or else the strongest."""
+        """The name that overrides an argument in `**params`: the one that the dicts have, or else the strongest."""
         if argument in call.arguments:
             return argument
         spellings = call.family.spellings(argument)
@@ -471,7 +471,7 @@ class SearchSpace:
             return text
         for node, name in sorted(self._model_params()):
             text = writing.without_parameter(text, str(node), name)
-        if self._code.is_tidied:  # the tidying knows all her code, and may keep her model too
+        if self._code.is_tidied:  # the tidying knows all of the user's code, and may keep the original model too
             return text
         used = self._used_outside(call.place)
         if self._search:

@@ -65,7 +65,7 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
     fit_keywords = {word.arg for call in calls if called_name(call) == "fit" for word in call.keywords if word.arg}
 
     needs = {node.attr for node in uses if isinstance(node, ast.Attribute)} & ATTRIBUTES
-    needs = set(filter(model.family.has, needs))  # the others belong to an object around her model
+    needs = set(filter(model.family.has, needs))  # the others belong to an object around the user's model
     needs |= _own_attributes(model, uses, nodes)
     if not any(_transforms_with(model, call) for call in calls):  # each scaler near the model has that method too
         needs.discard("transform")

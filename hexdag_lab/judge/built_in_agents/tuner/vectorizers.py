@@ -1,4 +1,4 @@
-"""`Vectorizers`: the settings of the calls that turn her texts into a sparse matrix. All of them get the same."""
+"""`Vectorizers`: the settings of the calls that turn texts into a sparse matrix. All of them get the same."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class Vectorizers:
         if not self.calls or not all(map(self._is_plain, self.calls)):
             return {}
         has_own_weights = any("TfidfTransformer" in text for text in self._texts.values())
-        # `make_pipeline` names a step after its class, and her grid or `named_steps` may use that name.
+        # `make_pipeline` names a step after its class, and the user's grid or `named_steps` may use that name.
         uses_step_name = any(COUNTS.lower() in text for text in self._texts.values())
         choices: dict[str, Sequence[str]] = {"vectorizer": () if has_own_weights or uses_step_name else (TFIDF,)}
         choices |= {name: values for name, (_, values) in _SETTINGS.items() if stays_sparse or name == "sublinear_tf"}

@@ -72,7 +72,7 @@ def with_call(text: str, call: ast.Call, function: str, arguments: Mapping[str, 
 
 
 def without_grid(text: str, search: OwnSearch) -> list[TextEdit]:
-    """Return the edits that leave only the estimator of a search, or empty its grid if she reads its results."""
+    """Return the edits that leave only the estimator of a search, or empty its grid if the file reads its results."""
     if search.is_read:
         return [TextEdit(*span(text, search.grid), "{}")]
     start, end = span(text, search.call)

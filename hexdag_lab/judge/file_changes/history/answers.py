@@ -1,4 +1,4 @@
-"""Her answers to "Do you know this column when you predict?". They are kept in the history of the file."""
+"""The user's answers to "Do you know this column when you predict?". They are kept in the history of the file."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def log_of(connection: Connection, run: RunState) -> HistoryLog | None:
 
 
 def answers_for(connection: Connection, run: RunState) -> dict[str, bool]:
-    """Return by column whether she knows it when she predicts, for the file of a run."""
+    """Return by column whether it is known at prediction time, for the file of a run."""
     log = log_of(connection, run)
     return {} if log is None else dict(log.answers)
 
@@ -48,5 +48,5 @@ def remember_approval(connection: Connection, run: RunState, proposal: str, by: 
         return
     try:
         remember(connection, run, evidence.new_columns, True, by)
-    except (HexdagError, OSError) as error:  # the ballot counts, and she is only asked again
+    except (HexdagError, OSError) as error:  # the ballot counts, and the user is only asked again
         _log.warning("the answers about the columns of %s are not remembered: %s", proposal, error)

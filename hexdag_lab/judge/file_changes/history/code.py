@@ -22,7 +22,7 @@ class FileCode(NamedTuple):
 
     Attributes:
         cells: A notebook's code cells by position, or a script as the cell 1.
-        modules: Her modules, by their path from the file's folder.
+        modules: The user's modules, by their path from the file's folder.
         prompts: By cell, the number that Jupyter showed beside it.
         is_partial: Whether it ends at the score and lacks its secrets, as a study of release 0.4 has kept it.
         settings: What else its run has read. Only a run can tell.
@@ -97,7 +97,7 @@ def _begin_alike(code: FileCode, other: FileCode) -> bool:
 
 
 def code_lines(cells: Mapping[int, str]) -> list[str]:
-    """Return her lines that are neither blank nor comments."""
+    """Return the user's lines that are neither blank nor comments."""
     lines = []
     for number, cell in sort_cells(cells).items():
         numbered = enumerate(lines_of(cells[number]), 1)
@@ -122,12 +122,12 @@ def is_same_text(text: str, other: str) -> bool:
 
 
 def statement_keys(cells: Mapping[int, str]) -> list[bytes]:
-    """Return what identifies each of her statements, in their order."""
+    """Return what identifies each of the statements, in their order."""
     return [key for keys in keys_by_cell(cells).values() for key in keys]
 
 
 def keys_by_cell(cells: Mapping[int, str]) -> dict[int, tuple[bytes, ...]]:
-    """Return what identifies each of her statements, by cell."""
+    """Return what identifies each of the statements, by cell."""
     return dict(_keys_by_cell(tuple(cells.items())))
 
 

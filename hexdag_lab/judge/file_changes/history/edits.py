@@ -116,7 +116,7 @@ def _mask_code(text: str) -> str:
 def _with_secrets(
     cells: Mapping[int, str], present: Iterable[str], number: int, mask: Callable[[str], str] = _mask_code
 ) -> dict[int, str]:
-    """Take each line whose secret was not kept from her present code."""
+    """Take each line whose secret was not kept from the present code."""
     originals: dict[str, set[str]] = {}
     for text in present:
         for masked, line in zip(lines_of(mask(text)), lines_of(text), strict=False):
@@ -128,7 +128,7 @@ def _with_secrets(
 
 
 def _unmask(line: str, originals: Mapping[str, set[str]], number: int) -> str:
-    """Return a line with its secret. `originals` has her present lines, by their masked text."""
+    """Return a line with its secret. `originals` has the present lines, by their masked text."""
     if HIDDEN not in line:
         return line
     present = (original for lines in originals.values() for original in lines)
@@ -143,7 +143,7 @@ def _unmask(line: str, originals: Mapping[str, set[str]], number: int) -> str:
 
 
 def _complete(partial: FileCode, present: FileCode, number: int) -> FileCode:
-    """Add what follows the end of partial code in her file today."""
+    """Add what follows the end of partial code in the file today."""
     if is_same_version(partial, present) or not present.cells:
         return present if present.cells else partial
     if not is_notebook(partial.path.name):

@@ -55,7 +55,7 @@ class HistoryLog:
         results: By key, the blobs of the predictions that comparisons have left.
         saved: By number, the files that a restore has last saved of that version.
         fix_runs: The ids of the runs for its fixes.
-        answers: By column, whether she knows it when she predicts.
+        answers: By column, whether the user knows it at prediction time.
         answer_batches: The blobs with the answers of language models, the oldest first.
         seq: The number of rows that were read.
         shelf: The lab's blobs.

@@ -1,6 +1,6 @@
 """Makes versions of the runs that a file had before it had a history: `loans`, `loans-2` and so on, up to release 0.4.
 
-Such a run has kept her code only down to its score, and without secrets.
+Such a run has kept the user's code only down to its score, and without secrets.
 """
 
 from __future__ import annotations
@@ -133,7 +133,7 @@ def _versions_in(state: RunState, plan: FilePlan, path: Path) -> Iterator[OldVer
 
 
 def text_of_run(state: RunState, number: int) -> str:
-    """Return her code in a version of a study's run or of the run for fixes, without secrets."""
+    """Return the user's code in a version of a study's run or of the run for fixes, without secrets."""
     version = state.versions[number - 1]
     plan = plan_of(state)
     node = version.dag.nodes[CELLS]

@@ -1,4 +1,4 @@
-"""Tells her statements from ours, such as `report = hx.check()` and `print(report)`, which no run of her file makes."""
+"""Tells the user's statements from ours, such as `report = hx.check()` and `print(report)`, which no run makes."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class SortedCell(NamedTuple):
     """The statements of a cell.
 
     Attributes:
-        hers: Without prose, such as docstrings. A cell that is not Python is one text.
+        user_statements: Without prose, such as docstrings. A cell that is not Python is one text.
         our_lines: The numbers of the lines that have only statements of ours.
     """
 
@@ -47,7 +47,7 @@ def sort_cells(cells: Mapping[int, str]) -> dict[int, SortedCell]:
 
 class _Sorter:
     def __init__(self) -> None:
-        self._imported = {"hx", THIS}  # the import may stand in a cell that she has deleted since
+        self._imported = {"hx", THIS}  # the import may stand in a cell that the user has deleted since
         self._results: set[str] = set()
         self._our_lines: set[int] = set()
         self._her_lines: set[int] = set()
@@ -99,7 +99,7 @@ class _Sorter:
         chains = [attribute_chain(part.func) for part in run_at_once(node) if isinstance(part, ast.Call)]
         calls_us = any(chain and chain[0] in self._imported and chain[-1] in ENTRY_POINTS for chain in chains)
         read = _global_names(node) & self._results
-        if calls_us or read - bound_by(node):  # she may use the name `report` for something else
+        if calls_us or read - bound_by(node):  # the user may use the name `report` for something else
             self._results |= bound_by(node)
             return True
         return ("get_ipython",) in chains and _OUR_MAGIC.fullmatch(ast.unparse(node)) is not None

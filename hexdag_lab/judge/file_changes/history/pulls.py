@@ -65,7 +65,7 @@ def _recording(
         return
     try:
         notes += step.record(may_have_run=may_have_run)
-    except (HexdagError, OSError) as error:  # her files are written, so this must not look like a failed pull
+    except (HexdagError, OSError) as error:  # the user's files are written, so this must not look like a failed pull
         notes.append(f"the history of {file.name} lacks this change: {error}")
 
 
@@ -93,7 +93,7 @@ class _Step:
         return code.with_settings_of(latest.stored_code)
 
     def _has_measured_code(self, connection: Connection) -> bool:
-        """Her edits since, or other data, leave the pulled file without a score."""
+        """Later edits, or other data, leave the pulled file without a score."""
         state, before = self._state, self._before
         if plan_of(state) is not None:
             return not changed_sources(state, connection.site, before.path)

@@ -1,4 +1,4 @@
-"""Reads the present code of a file, and of the modules of hers that it imports. Nothing runs."""
+"""Reads the present code of a file, and of the user's modules that it imports. Nothing runs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from hexdag_lab.lab.pull.changed_cells import read_cells
 from .code import FileCode
 from .paired import present_cells
 
-MAX_MODULES = 500  #: beyond that, a folder on `sys.path` holds libraries and not her project
+MAX_MODULES = 500  #: beyond that, a folder on `sys.path` holds libraries and not the user's project
 
 
 def read_code(path: Path, prompts: Prompts = ()) -> FileCode:
@@ -47,7 +47,7 @@ def read_modules(path: Path, texts: Iterable[str]) -> dict[str, str]:
 
 
 def _roots_of(path: Path) -> list[Path]:
-    """Her project may also be installed in editable mode, or be named by PYTHONPATH."""
+    """The project may also be installed in editable mode, or be named by PYTHONPATH."""
     roots = [path.parent]
     while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
         roots.append(roots[-1].parent)

@@ -56,7 +56,7 @@ def _title(latest: FileVersion | None, known: FileCode | None, code: FileCode) -
 
 
 def _update_text(log: HistoryLog, number: int, known: FileCode, code: FileCode) -> list[HistoryEvent]:
-    """Keep her latest comments, so that the next diff has only the next edit."""
+    """Keep the user's latest comments, so that the next diff has only the next edit."""
     seen = code._replace(modules={**known.modules, **code.modules})  # only a run finds a computed import
     seen = seen._replace(settings=_merged(known.settings, code.settings))
     is_same = (seen.cells, seen.modules, seen.settings) == (known.cells, known.modules, known.settings)

@@ -82,7 +82,7 @@ def splice_cells(present: Mapping[int, str], wanted: Mapping[int, str]) -> list[
     """Return the code cells of a notebook with the wanted code, in their order."""
     splicer = _CellSplicer(present, wanted)
     cells = list(splicer.cells())
-    # A cell without code of hers stays below the cell that is above it now.
+    # A cell without user code stays below the cell that is above it now.
     listed = {cell.position for cell in cells}
     for position in sorted(present.keys() - listed - splicer.hers.keys()):
         in_place = [(index, cell.position) for index, cell in enumerate(cells) if not cell.is_moved]
@@ -110,10 +110,10 @@ class _CellSplicer:
                 removed.remove(same[0])
 
     def cells(self) -> Iterator[RestoredCell]:
-        """Yield the cells that have something of hers, or had."""
+        """Yield the cells that have user code, or had some."""
         for _, group in groupby(self._pairs, key=self._is_unchanged):
             pairs = list(group)
-            if self._has_same_code(pairs):  # also if she has split or joined them
+            if self._has_same_code(pairs):  # also if the user has split or joined them
                 yield from (RestoredCell(now, self.hers[now]) for now, _ in pairs if now)
             else:
                 yield from (cell for now, then in pairs if (cell := self._restore(now, then)) is not None)

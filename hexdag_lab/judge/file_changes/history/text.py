@@ -37,7 +37,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
 
 
 def answer_lines(answers: Mapping[str, bool]) -> list[str]:
-    """Return the lines that say which columns she knows when she predicts."""
+    """Return the lines that say which columns the user knows at prediction time."""
     lines = []
     for is_known, heading in ((True, "Known when you predict"), (False, "Not known, so hidden from agents")):
         if columns := [column for column, answer in answers.items() if answer == is_known]:

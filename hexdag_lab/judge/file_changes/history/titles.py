@@ -1,4 +1,4 @@
-"""The title of her own edit, from what it changes: "max_depth=6 instead of 1", or "Add df['age'] = …"."""
+"""The title of the user's own edit, from what it changes: "max_depth=6 instead of 1", or "Add df['age'] = …"."""
 
 from __future__ import annotations
 

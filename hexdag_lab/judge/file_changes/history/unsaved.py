@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _VIM_HEADER = b"b0VIM"
 _VIM_DIRTY_AT = 1007  #: the byte of a swap file that is "U" while its buffer is modified
 
-#: By notebook, when it was last saved before a refusal. After another save, the missing cell is one that she deleted.
+#: By notebook, when it was last saved before a refusal. After another save, the missing cell was deleted on purpose.
 _REFUSED_AT: dict[Path, int] = {}
 
 
@@ -55,7 +55,7 @@ def _without_blanks(texts: Iterable[str]) -> list[str]:
 
 
 def check_kernel(notebook: Path, versions: Sequence[FileVersion]) -> None:
-    """Raise `Refused` if this kernel runs the notebook, and the file lacks her cell that it has run last."""
+    """Raise `Refused` if this kernel runs the notebook, and the file lacks the cell that it has run last."""
     shell = current_shell()
     manager = getattr(shell, "history_manager", None)
     if shell is None or manager is None or not _runs(shell, notebook):

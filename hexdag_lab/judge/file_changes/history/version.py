@@ -27,7 +27,7 @@ class FileVersion:
         at: When it was first seen, in unix seconds.
         by: Who made it: a person, the agents of a study, or the fix.
         title: What it changes.
-        origin: How it came about: by her own "edit", or by a "pull", an "undo" or a "restore".
+        origin: How it came about: by the user's own "edit", or by a "pull", an "undo" or a "restore".
     """
 
     def __init__(

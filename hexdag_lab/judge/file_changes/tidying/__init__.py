@@ -1,4 +1,4 @@
-"""Tidies her file after a built-in agent has replaced her model, and finds what still describes the old one.
+"""Tidies the user's file after a built-in agent has replaced the model, and finds what still describes the old one.
 
 Agents read and write the untidied text, so that they can build on each other. `tidy.py` derives the rest from it.
 """

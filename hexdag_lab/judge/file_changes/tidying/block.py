@@ -1,4 +1,4 @@
-"""`ModelBlock`: the statements in which she makes, fits and scores one of several models that she compares."""
+"""`ModelBlock`: the statements that make, fit and score one of several models that the user compares."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _REPORTS = re.compile(r"confusion_matrix\(|crosstab\(")
 
 
 class CannotJoin(Exception):
-    """Her code has a form in which a further model cannot be added safely."""
+    """The user's code has a form in which a further model cannot be added safely."""
 
 
 class BlockStatement(NamedTuple):
@@ -72,17 +72,17 @@ class ModelBlock:
     """What belongs to the scored model.
 
     Args:
-        model: The new model, in the place of hers.
+        model: The new model, in the place of the original.
         last: The last cell or block that leads to the score.
 
     Attributes:
         variables: The variables that only this model fills.
-        statements: All statements of her file, from the top.
+        statements: All statements of the file, from the top.
         runs: What is repeated for the new model.
-        followers: The statements that ship the model or its predictions, which get the new one in place of hers.
+        followers: The statements that ship the model or its predictions, which get the new one instead.
 
     Raises:
-        CannotJoin: If the model's statements cannot be separated from her other code.
+        CannotJoin: If the model's statements cannot be separated from the file's other code.
     """
 
     def __init__(self, model: ReplacedModel, last: int) -> None:
@@ -128,7 +128,7 @@ class ModelBlock:
             has_rival = self.has_rival(node)
             if isinstance(node, Function) and self._model.new.call not in ast.walk(node):
                 if any(variable.is_global and variable in self.variables for variable in self.variables_in(node)):
-                    raise CannotJoin  # a helper that reads her model would not see the new one
+                    raise CannotJoin  # a helper that reads the original model would not see the new one
                 is_own = has_rival = False
             tested = self._model.flow.models_of(node.test) if isinstance(node, ast.If) else frozenset()
             has_rival |= is_own and len(tested) > 1 and bool(getattr(node, "orelse", ()))  # its `else` is another's
@@ -153,7 +153,7 @@ class ModelBlock:
 
     @property
     def scoring_loops(self) -> list[ast.For]:
-        """The loops that score her model and others in turn, and may give the score of the study."""
+        """The loops that score the original model and others in turn, and may give the score of the study."""
         flow = self._model.flow
         nodes = (
             node
@@ -182,7 +182,7 @@ class ModelBlock:
     # -- what is repeated
 
     def _reports(self) -> list[BlockStatement]:
-        """Return the statements that compute, print or collect a score, or whose results she compares."""
+        """Return the statements that compute, print or collect a score, or whose results the user compares."""
         shared = (statement for statement in self.statements if statement.role == "shared")
         compared = {variable for statement in shared for variable in self.variables_in(statement.node)}
         scores: set[FlowVariable] = set()
@@ -202,7 +202,7 @@ class ModelBlock:
         return reports
 
     def _is_at_hand(self, statement: BlockStatement) -> bool:
-        """A later cell that only looks at her model stays hers, which keeps the change short."""
+        """A later cell that only looks at the original model stays with it, which keeps the change short."""
         if not self.is_later(statement):
             return True
         neighbours = (neighbour for neighbour in self.statements if neighbour.text is statement.text)
@@ -248,7 +248,7 @@ class ModelBlock:
         between = self._between(run[-1], statement)
         if statement.parent is not run[-1].parent or any(other.role in ("rival", "shared") for other in between):
             return False
-        # What stands above the new score also runs on the hidden test labels, so that gets no further code of hers.
+        # What stands above the new score also runs on the hidden test labels, so that gets no further user code.
         if self.is_later(statement) and (statement.text is not run[-1].text or any(map(self._is_risky, between))):
             return False
         read = {variable for other in run for variable in self.variables_in(other.node)}
@@ -259,7 +259,7 @@ class ModelBlock:
         return self.is_later(statement) and not is_harmless
 
     def _anchor_of(self, run: Sequence[BlockStatement]) -> BlockStatement:
-        """Her plots of her model stay with her block."""
+        """The plots of the original model stay with its block."""
         anchor = run[-1]
         for below in self.statements[self.statements.index(anchor) + 1 :]:
             if (below.text, below.parent) != (anchor.text, anchor.parent) or below.role not in ("own", "neutral"):
@@ -274,7 +274,7 @@ class ModelBlock:
             anchor = below
         return anchor
 
-    # -- what she ships
+    # -- what the user ships
 
     def _followers(self, rest: Sequence[BlockStatement]) -> list[BlockStatement]:
         binding = [

@@ -1,4 +1,4 @@
-"""`ModelClasses`: which calls in her code construct a model, whatever she has imported its class as."""
+"""`ModelClasses`: which calls in the user's code construct a model, under whatever name its class is imported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Her whole code as texts that can be parsed, each made of the regions into which an edit is written."""
+"""All of the user's code as texts that can be parsed, each made of the regions into which an edit is written."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class ParsedCode:
         return next(outer for outer in (node, *self.around(node)) if isinstance(outer, ast.stmt))
 
     def source(self, node: ast.expr | ast.stmt) -> str:
-        """Return a node as she has written it."""
+        """Return a node as the user has written it."""
         return self.text[slice(*span(self.text, node))]
 
     def find(self, node: ast.expr | ast.stmt | ast.arg | ast.keyword, pattern: str) -> list[tuple[int, int]]:
@@ -149,7 +149,7 @@ def apply_edits(code: Iterable[ParsedCode], edits: PlacedEdits) -> list[ParsedCo
 def read_code(
     file: str, whole: WholeFile, regions: Mapping[RegionKey, str], old: Mapping[RegionKey, str]
 ) -> list[ParsedCode]:
-    """Return her modules and her file in the order in which they run, with `regions` in place of the `old` ones."""
+    """Return the modules and the file in the order in which they run, with `regions` in place of the `old` ones."""
     modules = [ParsedCode(key, [CodePiece(key, text, "all")]) for key, text in regions.items() if isinstance(key, str)]
     cells = {key: text for key, text in regions.items() if isinstance(key, int)}
 

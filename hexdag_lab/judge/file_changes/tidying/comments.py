@@ -32,7 +32,7 @@ class CodeComment(NamedTuple):
 def rename_comments(
     model: ReplacedModel, names: dict[str, str], hers: ast.stmt | None
 ) -> tuple[PlacedEdits, list[CodeComment]]:
-    """Return the edits, and the comments that stay. `names` are renamed, and the statement `hers` keeps her model."""
+    """Return the edits, and the comments that stay. `names` are renamed; the statement `original` keeps its model."""
     edits: PlacedEdits = []
     kept: list[CodeComment] = []
     for comment in (comment for text in model.code for comment in _comments_in(text)):
@@ -60,7 +60,7 @@ def rename_comments(
 
 
 def comments_on_arguments(model: ReplacedModel, hers: ast.Call) -> Iterator[CodeComment]:
-    """Yield the comments at the new model that explain an argument which only her model had."""
+    """Yield the comments at the new model that explain an argument which only the original model had."""
     text, call = model.new.text, model.new.call
     dropped = {keyword.arg for keyword in hers.keywords} - {keyword.arg for keyword in call.keywords}
     for comment in comments_at(text, call):
@@ -69,7 +69,7 @@ def comments_on_arguments(model: ReplacedModel, hers: ast.Call) -> Iterator[Code
 
 
 def comments_at(text: ParsedCode, call: ast.Call) -> Iterator[CodeComment]:
-    """Yield the comments above and within the statement of a call, except code that she has put aside."""
+    """Yield the comments above and within the statement of a call, except code that is commented out."""
     for comment in _comments_in(text):
         is_old_code = re.search(r"\w\(", comment.value) and _OLD_CODE.match(comment.value)
         if _statement_at(comment) is text.statement_of(call) and not is_old_code:

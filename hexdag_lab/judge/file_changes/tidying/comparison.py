@@ -1,4 +1,4 @@
-"""In a dict or list of models that she compares, puts hers back, and makes the new one a further, last entry.
+"""In a dict or list of compared models, puts the original back, and makes the new one a further, last entry.
 
 The other passes rename the entry as if the new model stayed in its place. This one then moves it, in each list.
 """
@@ -118,7 +118,7 @@ def _adds_to(statement: ast.stmt) -> str:
 
 
 def _is_comparison(flow: ModelFlow, compared: EntryList) -> bool:
-    """Her code must take each entry in turn, or a further one would not be scored."""
+    """The code must take each entry in turn, or a further one would not be scored."""
     statement = compared.statement
     if any(
         isinstance(node, ast.Call) and _ENSEMBLE.search(called_name(node))
@@ -150,7 +150,7 @@ def _is_comparison(flow: ModelFlow, compared: EntryList) -> bool:
 
 
 def fills_fixed_plots(statement: ast.stmt) -> bool:
-    """Return whether it is a loop over a figure with a panel for each of her models, and none for a further one."""
+    """Return whether it is a loop over a figure with a panel for each of the models, and none for a further one."""
     return isinstance(statement, ast.For) and bool(re.search(r"\b(axe?s\b|ax\[|subplot\(\d)", ast.unparse(statement)))
 
 
@@ -247,12 +247,12 @@ def _append_entry(entry_list: EntryList, new: str) -> Iterator[TextEdit]:
         line_start = text.rfind("\n", 0, end) + 1
         if "\n" not in new and line_end - line_start + len(f", {new}") <= MAX_LINE_LENGTH:
             yield TextEdit(end, end, f", {new}")
-        else:  # it goes below her first entry
+        else:  # it goes below the user's first entry
             first, _ = entry_list.span_of(0)
             below_first = " " * (first - text.rfind("\n", 0, first) - 1)
             lines = new.replace(f"\n{margin_at(text, first)}", f"\n{below_first}")
             yield TextEdit(end, end, f",\n{below_first}{lines}")
-    elif ending := re.fullmatch(r"\s*(,?)\s*(#.*)?", rest):  # her comment stays on her line
+    elif ending := re.fullmatch(r"\s*(,?)\s*(#.*)?", rest):  # the user's comment stays on its line
         if ending[1]:
             yield TextEdit(line_end, line_end, f"\n{margin}{new},")
         else:

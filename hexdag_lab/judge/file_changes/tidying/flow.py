@@ -1,4 +1,4 @@
-"""Follows each model through her variables, without running anything."""
+"""Follows each model through the user's variables, without running anything."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class _NameScope:
 
 
 class ModelFlow:
-    """The variables of her code, and the models from which each expression comes."""
+    """The variables of the user's code, and the models from which each expression comes."""
 
     def __init__(self, code: Sequence[ParsedCode], kinds: Sequence[ModelKind] = KINDS) -> None:
         self.code = code
@@ -206,7 +206,7 @@ class ModelFlow:
                     if self._is_her_object(node.value):
                         self.variable_of[node] = variable
                         variable.uses.append((text, node))
-                    else:  # it may be a column, or her object under a name that we cannot follow
+                    else:  # it may be a column, or the user's object under a name that we cannot follow
                         variable.is_fixed = True
                 elif isinstance(node, ast.ClassDef):
                     for name in _bound_in(node.body) & attributes.keys():
@@ -233,7 +233,7 @@ class ModelFlow:
         return [value for variable in variables for value in variable.values]
 
     def function_of(self, call: ast.Call) -> Function | None:
-        """Return the function of hers that a call calls."""
+        """Return the user-defined function that a call calls."""
         values = self.variable_of[call.func].values if call.func in self.variable_of else []
         values = values or self._in_modules(called_name(call))
         return next((value for value in values if isinstance(value, Function)), None)

@@ -1,4 +1,4 @@
-"""Gives her search a grid for the new model. The tuner empties hers, whose arguments only her model has."""
+"""Gives the user's search a grid for the new model. The tuner empties the old grid, which fits only the old model."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _item(model: ReplacedModel) -> str:
 
 
 def _prefix(model: ReplacedModel) -> str | None:
-    """Return what a key needs to reach the model in her pipeline; None if we cannot tell."""
+    """Return what a key needs to reach the model in the pipeline; None if we cannot tell."""
     text, call = model.new.text, model.new.call
     calls = (node for other in model.code for node in other.nodes if isinstance(node, ast.Call))
     wrappers = [
@@ -96,7 +96,7 @@ def _prefix(model: ReplacedModel) -> str | None:
 
 
 def _write_grid(item: str, text: ParsedCode, hers: ast.expr) -> str:
-    """Return the grid with her quotation marks, and on as many lines as hers."""
+    """Return the grid with the quotation marks of the original, and on as many lines."""
     if "'" in text.source(hers):
         item = item.replace('"', "'")
     if isinstance(hers, ast.Dict) and hers.values and hers.values[0].lineno > hers.lineno:

@@ -12,7 +12,7 @@ from .code import ParsedCode, called_name
 
 #: They draw something for each column, or for each pair.
 _PLOTS = ("pairplot", "scatter_matrix", "PairGrid", "heatmap", "clustermap", "hist", "boxplot", "violinplot", "plot")
-#: With these, a plot draws only the columns that she names.
+#: With these, a plot draws only the columns that the code names.
 _CHOOSING = ("x", "y", "vars", "x_vars", "y_vars", "column")
 #: Their result still has the new columns.
 _KEEPING = (
@@ -30,7 +30,7 @@ class GrownPlot(NamedTuple):
 
 
 def grown_plots(before: Sequence[ParsedCode], after: Sequence[ParsedCode]) -> Iterator[GrownPlot]:
-    """Yield each statement of hers that draws more than it did."""
+    """Yield each of the user's statements that draws more than it did."""
     old = [statement for text in before for statement in text.statements]
     known = set(map(ast.dump, old))
     grown: dict[str, str] = {}

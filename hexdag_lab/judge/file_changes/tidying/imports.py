@@ -1,4 +1,4 @@
-"""Moves the imports that built-in agents have added to hers, and removes those that the change has left unused."""
+"""Moves the imports of built-in agents to the user's imports, and removes those that the change has left unused."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from .code import ParsedCode
 from .kinds import kind_of
 
 _MODEL_LIBRARY = re.compile(r"import (xgboost|lightgbm|catboost)\b")
-_CONTEXT_LENGTH = 40  #: the characters above an import by which we find its place in her code
+_CONTEXT_LENGTH = 40  #: the characters above an import by which we find its place in the user's code
 
 
 def imports_in(code: Sequence[ParsedCode]) -> set[tuple[str, str]]:
-    """Return a pair for each imported name: the module that imports it ("" for her file), and the statement."""
+    """Return a pair for each imported name: the module that imports it ("" for the file), and the statement."""
     return {
         (_file_of(text), line)
         for text in code
@@ -41,7 +41,7 @@ def tidy_imports(
 
     Args:
         code: The changed code.
-        before: Her code.
+        before: The user's code.
         added: The import statements of built-in agents, each for one name.
         kept: The names whose imports stay, even if this code no longer uses them.
         last: The last cell or block that may change. The number of statements below it must stay.
@@ -51,7 +51,7 @@ def tidy_imports(
     refills = _choose_refills(before, tidied, new_imports)
     if not refills:
         return tidied
-    # Start again without these imports, so that they leave no trace among her first ones.
+    # Start again without these imports, so that they leave no trace among the file's first ones.
     for line in refills.values():
         pairs = zip(code, before, strict=True)
         code = [text if _file_of(text) else _without(text, line, last, old) for text, old in pairs]
@@ -85,7 +85,7 @@ def _only_imports(cell: ParsedCode) -> bool:
 
 
 def _append_line(cell: ParsedCode, line: str) -> ParsedCode:
-    """The cell may still have her comments."""
+    """The cell may still have the user's comments."""
     end = len(cell.text.rstrip())
     return cell.with_edits([TextEdit(end, end, f"\n{line}" if end else line)])
 
@@ -96,7 +96,7 @@ def _move_and_remove(
     code = list(code)
     for file, line in sorted(imports_in(code)):
         name = line.split()[-1].partition(".")[0]
-        if name == "*":  # we cannot tell which names it gives her
+        if name == "*":  # we cannot tell which names it binds
             continue
         is_added = line in added and (file, line) not in imports_in(before)
         if not _is_used(code, file, name) and (is_added or not _is_passed_on(code, file, name)):
@@ -119,7 +119,7 @@ def _is_used(code: Sequence[ParsedCode], file: str, name: str) -> bool:
 
 
 def _is_passed_on(code: Sequence[ParsedCode], module: str, name: str) -> bool:
-    """Her other code may get a name by way of the module that imports it."""
+    """The user's other code may get a name by way of the module that imports it."""
     stem = PurePosixPath(module).stem
     for node in (node for text in code for node in text.nodes):
         match node:
@@ -134,7 +134,7 @@ def _is_passed_on(code: Sequence[ParsedCode], module: str, name: str) -> bool:
 def _move_import(
     code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line: str, last: int
 ) -> list[ParsedCode]:
-    """If none of her imports may change, it stays where the agent has put it."""
+    """If none of the user's imports may change, it stays where the agent has put it."""
     rest = [_without(text, line, last, old) for text, old in zip(code, before, strict=True)]
     name = line.split()[-1]
     places = []
@@ -146,9 +146,9 @@ def _move_import(
         places += [(index, block) for block in import_block.import_blocks(above)]
         if uses:
             break
-    # Her very first imports may only set up the notebook or the path.
+    # The file's very first imports may only set up the notebook or the path.
     places.sort(key=lambda place: not _has_package(place[1], "numpy", "pandas", "polars", "sklearn"))
-    # A line such as `matplotlib.use("Agg")` may part her imports at the top.
+    # A line such as `matplotlib.use("Agg")` may part the imports at the top.
     package = line.split()[1].partition(".")[0]
     if places:
         top = [place for place in places if place[0] == places[0][0] and _is_at_top(rest[place[0]], place[1])]
@@ -163,7 +163,7 @@ def _move_import(
 
 
 def _relatives_in(block: Sequence[ImportStatement], line: str) -> Sequence[ImportStatement]:
-    """However she orders and groups her imports, the new one stands with those from its package."""
+    """However the user orders and groups the imports, the new one stands with those from its package."""
     package = line.split()[1].partition(".")[0]
     relatives = [node for node in block if isinstance(node, ast.ImportFrom) and _has_package([node], package)]
     return relatives if relatives and line.startswith("from ") else block
@@ -229,7 +229,7 @@ def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[T
             above = above[:start]
         if not below.strip():
             start = len(above.rstrip("\n"))
-            if above.strip() and text.text.endswith("\n"):  # her last line keeps its line break
+            if above.strip() and text.text.endswith("\n"):  # the file's last line keeps its line break
                 start += 1
             yield TextEdit(start, len(text.text), "")
             continue
@@ -242,7 +242,7 @@ def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[T
 
 
 def _had_no_gap(text: ParsedCode, offset: int, old: ParsedCode) -> bool:
-    """Whether her code went on without a blank line where an agent has put an import."""
+    """Whether the user's code went on without a blank line where an agent has put an import."""
     starts = accumulate((len(piece.text) for piece in text.pieces), initial=0)
     for start, hers in zip(starts, old.pieces, strict=False):
         if start == offset:

@@ -1,6 +1,6 @@
-"""If she compares models in separate variables, keeps hers, and repeats its block for the new one.
+"""If the user compares models in separate variables, keeps the original, and repeats its block for the new one.
 
-The other passes say how each line would read if the new model stayed in her place. That is the text of the copy.
+The other passes say how each line would read if the new model stayed in its place. That is the text of the copy.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class JoinedCode(NamedTuple):
     """The code with both models.
 
     Attributes:
-        names: What the new block calls each of her variables.
+        names: What the new block calls each of the original variables.
         twins: Each repeated statement and its copy. A heading that only the copy has is paired with the line below.
     """
 
@@ -63,11 +63,11 @@ def join_model(
     wording: PlacedEdits,
     last: int,
 ) -> JoinedCode | None:
-    """Return the code in which the new model follows hers; None if that cannot be written safely.
+    """Return the code in which the new model follows the original; None if that cannot be written safely.
 
     Args:
-        model: The new one, in the place of hers.
-        hers: In her unchanged code.
+        model: The new one, in the place of the original.
+        original: The model in the unchanged code.
         before: That code.
         variables: How these would be renamed.
         wording: The edits of labels and comments.
@@ -110,7 +110,7 @@ class _BlockWriter:
                 yield variable, self._names.get(variable.name) or self._free_name(variable.name)
 
     def _can_be_reused(self, variable: FlowVariable) -> bool:
-        """If she calls each model `clf`, so does the copy, unless later code still wants hers."""
+        """If the user calls each model `clf`, so does the copy, unless later code still wants the original."""
         block = self._block
         users = [statement for statement in block.statements if variable in block.variables_in(statement.node)]
         if len(users) == 1 and hasattr(users[0].node, "body") and not variable.is_global:  # of a repeated function
@@ -163,7 +163,7 @@ class _BlockWriter:
         if self._names_hers(re.sub(r"#.*", "", code)):
             raise CannotJoin
         remark = self._reword(text, stop, end).rstrip()
-        has_news = re.search(r"\d", remark) or self._names_hers(remark)  # such as the score that she got
+        has_news = re.search(r"\d", remark) or self._names_hers(remark)  # such as the score that the original model got
         above = ""
         for first, last in _lines_above(statement):
             line = self._reword(text, first, last)
@@ -182,7 +182,7 @@ class _BlockWriter:
         node = statement.node
         assert isinstance(node, ast.Expr)
         is_hers = isinstance(node.value, ast.Call) and self._model.flow.function_of(node.value)
-        if is_hers or len(statement.text.pieces) > 1:  # her function prints, and a script shows nothing
+        if is_hers or len(statement.text.pieces) > 1:  # the user's function prints, and a script shows nothing
             return []
         start, end = span(statement.text.text, node)
         return [TextEdit(start, start, "print("), TextEdit(end, end, ")")]
@@ -194,7 +194,7 @@ class _BlockWriter:
         margin = margin_at(first.code, 0)
         prints = [copy for copy in copies if copy.code.lstrip().startswith("print(")]
         if prints and not any(self._has_label(copy.hers.text, *_lines_span(copy.hers)) for copy in copies):
-            # Her output would have two sets of numbers, and nothing to tell them apart.
+            # The output would have two sets of numbers, and nothing to tell them apart.
             mark = "'" if "'" in prints[0].code and '"' not in prints[0].code else '"'
             heading = prints[0]._replace(code=f"{margin}print({mark}{label}{mark})")
             index = copies.index(prints[0])
@@ -207,7 +207,7 @@ class _BlockWriter:
     # -- the whole
 
     def write(self, hers: ModelSite, before: Sequence[ParsedCode]) -> JoinedCode:
-        """Return the code with her model, the copies and the further entries."""
+        """Return the code with the original model, the copies and the further entries."""
         edits = [
             self._restore(hers),
             *self._restore_searches(hers, before),
@@ -240,11 +240,11 @@ class _BlockWriter:
         added = {name.id for name in name_nodes(new)} - {name.id for name in name_nodes(old, call)}
         if added <= _STEPS_OF_TUNER:
             return text, TextEdit(*span(text.text, new), hers.text.source(old))
-        # Her model needs the steps for the new columns too.
+        # The original model needs the steps for the new columns too.
         return text, TextEdit(*span(text.text, call), hers.text.source(hers.call))
 
     def _restore_searches(self, hers: ModelSite, before: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, TextEdit]]:
-        """The tuner may have taken away her search, or its grid."""
+        """The tuner may have taken away the user's search, or its grid."""
         flow = ModelFlow(before)
         repeated = [statement for run in self._block.runs for statement in run.statements]
         for text, search in searches_in(before):
@@ -271,7 +271,7 @@ class _BlockWriter:
         for entry in entries_of(self._model, self._block, self._wording):
             new = self._reword(entry.text, entry.start, entry.end)
             is_labelled = self._has_label(entry.text, entry.start, entry.end)
-            if not is_labelled:  # her label stays for whatever has to match it, so the further one is free
+            if not is_labelled:  # the user's label stays for whatever has to match it, so the further one is free
                 relabelled = _LABEL.sub(lambda match: self._relabel(match[0]), new)
                 is_labelled = relabelled != new
                 new = relabelled
@@ -302,7 +302,7 @@ class _BlockWriter:
             for copy in reversed(copies):
                 offset -= len(copy.code)
                 hers = copy.hers.text
-                # Her line begins after the line break, whatever is put in at its start.
+                # The user's line begins after the line break, whatever is put in at its start.
                 start = new_offset(hers, _lines_span(copy.hers)[0] - 1) + 1
                 yield place(hers, start), place(anchor.text, offset)
                 offset -= len(copy.above) + 1
@@ -329,7 +329,7 @@ def _lines_span(statement: BlockStatement) -> tuple[int, int]:
 
 
 def _end_of(anchor: BlockStatement) -> int:
-    """The comments that end her cell stay with her block."""
+    """The comments that end the user's cell stay with its block."""
     end = _lines_span(anchor)[1]
     is_last = anchor.node is anchor.text.statements[-1] and len(anchor.text.pieces) == 1
     return max(end, len(anchor.text.text.rstrip())) if is_last else end

@@ -1,4 +1,4 @@
-"""Rewrites the texts in her code that name the old model: keys, steps of a pipeline, printed labels and titles."""
+"""Rewrites the user's strings that name the old model: keys, steps of a pipeline, printed labels and titles."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def _is_setting(model: ReplacedModel, string: CodeString) -> bool:
     if isinstance(parent, ast.keyword) and parent.arg in _SETTING_KEYWORDS:
         return True
     if string.value.lower() == "cv" and model.new.call not in ast.walk(string.text.statement_of(string.node)):
-        return not re.search(r"steps|^pipe", ast.unparse(parent or string.node))  # it is her cross-validation
+        return not re.search(r"steps|^pipe", ast.unparse(parent or string.node))  # it is the user's cross-validation
     calls = [model.flow.classes.name_of(node) for node in string.text.around(string.node) if isinstance(node, ast.Call)]
     return bool(calls) and bool(kind_of(calls[0]) or re.search(r"scale$|_magic$|^system$", calls[0]))
 
@@ -130,7 +130,7 @@ def _subject(model: ReplacedModel, string: CodeString) -> ModelSet:
 
 
 def _may_mean_new(model: ReplacedModel, string: CodeString) -> bool:
-    if _PATH.search(string.value) and not _is_shown(string):  # her data may be named after a model, too
+    if _PATH.search(string.value) and not _is_shown(string):  # the user's data may be named after a model, too
         return model.is_about_new(model.flow.models_at(string.text.statement_of(string.node)))
     models = _subject(model, string)
     return model.is_about_new(models) or not model.namesakes
@@ -233,7 +233,7 @@ def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int
 
 
 def _has_numbers(model: ReplacedModel, names: ast.expr) -> bool:
-    """Scores that she has copied by hand are those of the old model."""
+    """Scores that the user has copied by hand are those of the old model."""
     text = next(text for text in model.code if names in text.parents)
     lists = [node.elts for node in text.nodes if isinstance(node, ast.List | ast.Tuple) and node.elts]
     return any(
@@ -279,7 +279,7 @@ def _rename_key(
             result.kept.append(use)
             return
         edits += [(use.text, TextEdit(start, end, new)) for start, end in places]
-    # Her own entry of a comparison stays, and so does the file that it is saved to.
+    # The original entry of a comparison stays, and so does the file that it is saved to.
     is_shared = key != entry and (key in model.whole.shared_keys or _may_name_saved_file(model, uses))
     if are_allowed(edits) and not is_shared:
         result.edits.extend(edits)
@@ -308,7 +308,7 @@ def _models_asked(model: ReplacedModel, use: CodeString) -> ModelSet:
 
 
 def _is_her_own(model: ReplacedModel, use: CodeString) -> bool:
-    """Whether nothing outside her code has to match it, such as a file's name or a key of her settings."""
+    """Whether nothing outside the code has to match it, such as a file's name or a key of the settings."""
     text = use.text
     if _PATH.search(use.value):
         return False

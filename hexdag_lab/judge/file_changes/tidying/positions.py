@@ -1,4 +1,4 @@
-"""Keeps `models[0]` and `scores[-1]` true when the scored model becomes a further, last entry of her list."""
+"""Keeps `models[0]` and `scores[-1]` true when the scored model becomes a further, last entry of the user's list."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ _REORDERS = ("sort", "reverse", "insert", "pop", "remove", "extend")
 def shift_positions(
     flow: ModelFlow, lists: Collection[ast.AST], compared: ModelSet, position: int, count: int
 ) -> PlacedEdits | None:
-    """Return the edits of her indexes; None if we cannot tell what one of them means.
+    """Return the edits of the user's indexes; None if we cannot tell what one of them means.
 
     Args:
-        flow: The flow of models through her code.
+        flow: The flow of models through the code.
         lists: The list of models, or what is appended to it, and the lists that have an entry for each model.
         compared: The models in it.
         position: The index of the scored model.
-        count: How many entries she has.
+        count: How many entries the original list has.
     """
     aligned = _aligned_with(flow, lists)
     edits: PlacedEdits = []

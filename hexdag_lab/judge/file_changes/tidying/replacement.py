@@ -1,4 +1,4 @@
-"""`ReplacedModel`: the model that a change has put in the place of hers, and what in her code is about it."""
+"""`ReplacedModel`: the model that a change has put in the place of the user's, and what in the code is about it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def sites_in(code: Sequence[ParsedCode], kinds: Sequence[ModelKind]) -> list[Mod
 def find_replacement(
     before: Sequence[ParsedCode], after: Sequence[ParsedCode], kinds: Sequence[ModelKind] = KINDS
 ) -> tuple[ModelSite, ModelSite] | None:
-    """Return her model and the one of another class that stands in its place; None if there is none."""
+    """Return the original model and the one of another class that stands in its place; None if there is none."""
     old = sites_in(before, kinds)
     new = sites_in(after, kinds)
     if len(old) == len(new):
@@ -50,7 +50,7 @@ def find_replacement(
 
 
 def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[ParsedCode]) -> ModelKind:
-    """A label needs "Hist" only to tell the new model from another gradient boosting of hers."""
+    """A label needs "Hist" only to tell the new model from another gradient boosting in the file."""
     classic = kind_of("GradientBoosting")
     assert classic is not None
     if kind != kind_of("HistGradientBoosting") or classic in old:
@@ -60,7 +60,7 @@ def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[
 
 
 class ReplacedModel:
-    """The new model in her code. `classes` are those that it has had, whose names the code may still use."""
+    """The new model in the user's code. `classes` are those that it has had, whose names the code may still use."""
 
     def __init__(self, code: Sequence[ParsedCode], new: ModelSite, classes: Sequence[str], whole: WholeFile) -> None:
         self.code = code
@@ -73,7 +73,7 @@ class ReplacedModel:
         old = tuple(other for other in map(kind_of, classes) if other not in (None, kind) and other is not None)
         self.renaming = Renaming(old, _as_she_would_say(kind, old, code), new.class_name)
         calls = (call for text in code for call in self.flow.classes.calls(text.nodes))
-        #: her other models of the old kind, which have a right to its name
+        #: the file's other models of the old kind, which have a right to its name
         self.namesakes = frozenset(call for call in calls if self.flow.classes.kind_of(call) in old)
 
     def after(self, edits: PlacedEdits) -> ReplacedModel:
@@ -99,7 +99,7 @@ class ReplacedModel:
 
     @cached_property
     def words(self) -> set[str]:
-        """All the names in her code, which a new one must differ from."""
+        """All the names in the user's code, which a new one must differ from."""
         words = set(self.whole.shared_names)
         for text in self.code:
             words.update(re.findall(r"\w+", text.text) if not text.statements else ())

@@ -1,4 +1,4 @@
-"""Tells whether she compares her model with others, so that its replacement would cost her comparison a member."""
+"""Tells whether the user compares the model with others, so that its replacement would cost the comparison a member."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _FINAL = re.compile(r"(?i)final|best|chosen|selected")
 
 
 def has_score(flow: ModelFlow, code: ast.AST) -> bool:
-    """Return whether some code computes a score, also by a function of hers."""
+    """Return whether some code computes a score, also by a user-defined function."""
     for call in (node for node in ast.walk(code) if isinstance(node, ast.Call)):
         inside = ast.walk(flow.function_of(call) or call)
         if any(_SCORES.search(called_name(node)) for node in (call, *inside) if isinstance(node, ast.Call)):
@@ -25,21 +25,21 @@ def has_score(flow: ModelFlow, code: ast.AST) -> bool:
 
 
 def rivals_of(model: ReplacedModel) -> ModelSet:
-    """Return the models of other kinds that she scores beside hers."""
+    """Return the models of other kinds that the user scores beside the original."""
     flow, new = model.flow, model.new
     if any(ENSEMBLE.search(called_name(outer)) for outer in new.text.around(new.call) if isinstance(outer, ast.Call)):
         return frozenset()
     calls = (node for text in model.code for node in text.nodes if isinstance(node, ast.Call))
     scored = [flow.models_of(call) for call in calls if _SCORES.search(called_name(call))]
     if any(models & model.namesakes and new.call not in models for models in scored) and _is_final(model):
-        return frozenset()  # her kind has had its turn, and stays in the comparison
-    # A loop over a list that has her kind is a comparison of its own.
+        return frozenset()  # the original kind has had its turn, and stays in the comparison
+    # A loop over a list that has the original kind is a comparison of its own.
     apart = (models for models in scored if new.call in models or models.isdisjoint(model.namesakes))
     return frozenset().union(*apart) - model.namesakes - {new.call}
 
 
 def _is_final(model: ReplacedModel) -> bool:
-    """Whether she makes the model once more after her choice, as `final_model` or to save it."""
+    """Whether the user makes the model once more after the choice, as `final_model` or to save it."""
     for variable in model.flow.variables:
         if variable.models == {model.new.call}:
             statements = (ast.unparse(text.statement_of(node)) for text, node in variable.uses)

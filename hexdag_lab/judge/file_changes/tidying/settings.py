@@ -36,7 +36,7 @@ class QuotedSetting(NamedTuple):
 
 
 def quoted_settings(before: Sequence[ParsedCode], code: Sequence[ParsedCode]) -> Iterator[QuotedSetting]:
-    """Yield where her text at a model or a vectorizer has a value that is no longer its own."""
+    """Yield where the user's text at a model or a vectorizer has a value that is no longer its own."""
     old = sites_in(before, ALL_KINDS)
     new = sites_in(code, ALL_KINDS)
     if len(old) != len(new):
@@ -68,7 +68,7 @@ def _quotes_of(site: ModelSite, keyword: ast.keyword, old: str, code: Sequence[P
 
     for comment in comments_at(site.text, site.call):
         edits = list(edits_in(comment.start, comment.value))
-        # A reason for her value, or a score that it gave, does not hold for the new one.
+        # A reason for the original value, or a score that it gave, does not hold for the new one.
         is_claim = re.search(r"(?i)\b(because|best|optimal|gave|gives|default)\b|\d%", comment.value)
         if edits and not is_claim:
             yield from (QuotedSetting(site.text, comment.line, comment.value, name, edit) for edit in edits)

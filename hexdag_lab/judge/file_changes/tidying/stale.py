@@ -1,4 +1,4 @@
-"""Finds what still describes the old model: her prose, what could not be renamed, and a search without a purpose."""
+"""Finds what still describes the old model: prose, what could not be renamed, and a search without a purpose."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def stale_prose(model: ReplacedModel) -> Iterator[StaleSpot]:
 
 
 def stale_verdicts(model: ReplacedModel) -> Iterator[StaleSpot]:
-    """Yield the prose that names her model below its code. If it stays, a heading above it is still true."""
+    """Yield the prose that names the original model below its code. If it stays, a heading above it is still true."""
     own = (variable for variable in model.flow.variables if variable.models == {model.new.call})
     uses = (text.key for variable in own for text, _ in variable.uses)
     last = max((key for key in uses if isinstance(key, int)), default=0)

@@ -1,4 +1,4 @@
-"""Finds the entries for her model where she puts the results of several side by side, so that each can get a twin."""
+"""Finds the original model's entries where the results of several stand side by side, so that each can get a twin."""
 
 from __future__ import annotations
 
@@ -40,16 +40,16 @@ class TableEntry(NamedTuple):
             opening = span(text, first)[0] - line_start if first else 0
             below = " " * opening if 0 < opening < MAX_LINE_LENGTH // 2 else margin + "    " * (opening > 0)
             return TextEdit(self.end, self.end, f",\n{below}{new}")
-        if rest.partition("#")[0].strip() == ",":  # her comment stays on her line
+        if rest.partition("#")[0].strip() == ",":  # the user's comment stays on its line
             return TextEdit(line_end, line_end, f"\n{margin}{new},")
         return TextEdit(self.end, self.end, f",\n{margin}{new}")
 
 
 def entries_of(model: ReplacedModel, block: ModelBlock, labels: PlacedEdits) -> list[TableEntry]:
-    """Return the entries of her model. `labels` are the edits that would give them the new one's name.
+    """Return the entries of the original model. `labels` are the edits that would give them the new one's name.
 
     Raises:
-        CannotJoin: If she uses the results in another way, or her code has no room for a further one.
+        CannotJoin: If the user uses the results in another way, or the code has no room for a further one.
     """
     entries: list[TableEntry] = []
     for statement in block.statements:
@@ -62,7 +62,7 @@ def entries_of(model: ReplacedModel, block: ModelBlock, labels: PlacedEdits) -> 
     if lengths or appends:
         entries += _lists_of_names(model, block, labels, None if appends else lengths)
         _check_room(model, entries)
-    # In a loop, the study finds the score by its label. A position would still mean her model.
+    # In a loop, the study finds the score by its label. A position would still mean the original model.
     has_label = any(
         owner is entry.text and entry.start <= edit.start < entry.end for entry in entries for owner, edit in labels
     )
@@ -78,11 +78,11 @@ def _chooses(model: ReplacedModel, node: ast.stmt) -> bool:
 def _entries_in(
     model: ReplacedModel, block: ModelBlock, statement: BlockStatement, node: ast.AST
 ) -> Iterator[TableEntry]:
-    """`node` has both her model and others."""
+    """`node` has both the original model and others."""
     text = statement.text
     if isinstance(node, ast.Call) and ENSEMBLE.search(called_name(node)):
         raise CannotJoin
-    if isinstance(node, ast.JoinedStr) and statement.is_print:  # her sentence stays true
+    if isinstance(node, ast.JoinedStr) and statement.is_print:  # the user's sentence stays true
         return
     if isinstance(node, ast.If) and _is_branch_of_hers(block, node):
         yield TableEntry(text, node, span(text.text, node)[0], span(text.text, node.body[-1])[1])
@@ -94,7 +94,7 @@ def _entries_in(
             yield from _entries_in(model, block, statement, part)
             continue
         if not isinstance(part, ast.expr) or (has_score(model.flow, part) and not block.is_later(statement)):
-            raise CannotJoin  # it may be her score, which would still be that of her model
+            raise CannotJoin  # it may be the user's score, which would still be that of the original model
         yield _entry(text, node, part)
 
 
@@ -128,7 +128,7 @@ def _entry(text: ParsedCode, container: ast.AST, item: ast.expr) -> TableEntry:
 def _lists_of_names(
     model: ReplacedModel, block: ModelBlock, labels: PlacedEdits, lengths: set[int] | None
 ) -> Iterator[TableEntry]:
-    """Yield her model's name in the lists that go with a list of results. None stands for any length."""
+    """Yield the original model's name in the lists that go with a list of results. None stands for any length."""
     for statement in block.statements:
         text = statement.text
         for node in ast.walk(statement.node) if statement.role != "own" else ():

@@ -1,4 +1,4 @@
-"""Derives the `Tidying` of an experiment from its regions and her whole file. It reads no file, and runs nothing."""
+"""Derives the `Tidying` of an experiment from its regions and the whole file. It reads no file, and runs nothing."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def tidy(
 
     Args:
         plan: The plan of its study.
-        old: Her regions.
+        old: The original regions.
         parent: The regions of the experiment that it builds on.
         new: Its own regions.
         earlier: The tidying of its parent, which says what built-in agents have done so far.
@@ -109,11 +109,11 @@ def tidy(
 
 
 def loses_member(plan: FilePlan, old: RegionTexts, new: RegionTexts) -> bool:
-    """Return whether a built-in agent's new model would push hers out of a comparison, because it cannot join it."""
+    """Return whether a built-in agent's new model would push the original out of a comparison that it cannot join."""
     whole = plan.context.whole
     if whole is None:
         return False
-    with suppress(RecursionError):  # an expression of hers is too deep to follow
+    with suppress(RecursionError):  # an expression in the user's code is too deep to follow
         before, code = (read_code(plan.file, whole, regions, old) for regions in (old, new))
         pair = find_replacement(before, code)
         if pair is not None and rivals_of(ReplacedModel(code, pair[1], [pair[0].class_name], whole)):
@@ -170,7 +170,7 @@ def _rename(
     edits = [*variables.edits, *labels.edits, *comment_edits]
     spots = [*stale.stale_prose(model), *stale.stale_attributes(model)]
     spots += stale.stale_code(variables.kept, (), comments)
-    # If her model stays in the comparison, a search for it and a string that names it are still true.
+    # If the original model stays in the comparison, a search for it and a string that names it are still true.
     explanations = comments_on_arguments(model, hers.call)
     without_hers = [*stale.stale_code((), labels.kept, explanations), *stale.pointless_searches(model, before)]
     untidied = [*spots, *stale.stale_edits(edits), *without_hers]
@@ -191,7 +191,7 @@ def _rename(
 def _place_before(
     plan: FilePlan, key: RegionKey, line: int | None, code: Sequence[ParsedCode], before: Sequence[ParsedCode]
 ) -> Place:
-    """She reads a finding beside her file as it is."""
+    """The user reads a finding beside the file as it is."""
     if line is not None:
         text, old = next(pair for pair in zip(code, before, strict=True) if pair[0].key == key)
         line = text.line_before(line, old)

@@ -27,7 +27,7 @@ class RenamedVariables(NamedTuple):
 
 
 def rename_variables(model: ReplacedModel, frozen: Container[str]) -> RenamedVariables:
-    """Return how the variables are renamed. Nothing changes in the `frozen` functions, such as her own metric."""
+    """Return how the variables are renamed. Nothing changes in the `frozen` functions, such as a custom metric."""
     result = RenamedVariables([], {}, [])
     in_text = set(_names_in_text(model))
     for variable in misnamed_variables(model):
@@ -74,7 +74,7 @@ def _is_shared(model: ReplacedModel, variable: FlowVariable) -> bool:
     is_parameter = any(isinstance(node, ast.arg) for _, node in variable.uses)
     if (variable.is_global or is_parameter) and variable.name in model.whole.shared_names:
         return True
-    if isinstance(variable.uses[0][1], ast.Attribute):  # it is saved with her object
+    if isinstance(variable.uses[0][1], ast.Attribute):  # it is saved with the user's object
         return variable.name in (*model.whole.shared_names, *model.whole.shared_keys)
     home = variable.uses[0][0]
     others = (text for text in model.code if text is not home and str in (type(text.key), type(home.key)))

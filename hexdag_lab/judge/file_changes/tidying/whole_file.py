@@ -1,4 +1,4 @@
-"""Reads what tidying has to know of her file and her project, once, when a study opens."""
+"""Reads what tidying has to know of the user's file and its project, once, when a study opens."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from hexdag_lab.lab.pull.notebook_json import cells_of
 from .kinds import ALL_KINDS, mentions
 from .stale import lines_about_models
 
-MAX_FILES = 2_000  #: of her project that are read
+MAX_FILES = 2_000  #: of the user's project that are read
 MAX_PROSE_LINES = 200
 _ROOT_MARKS = (".git", "pyproject.toml", "setup.py", "requirements.txt")
 _SAVED_FILE = re.compile(r"[\w-]+\.(?:pkl|pickle|joblib|sav|skops|bin|model|dill|p)\b(?=['\"])")
@@ -53,7 +53,7 @@ def _prose_of(notebook: Path) -> Iterator[tuple[int, str]]:
 
 
 def _shared_words(path: Path, cells: Mapping[int, str], modules: Mapping[str, str]) -> tuple[set[str], set[str]]:
-    """Return the names and the keys in the other code that may depend on hers."""
+    """Return the names and the keys in the other code that may depend on this file."""
     stems = "|".join(re.escape(Path(name).stem) for name in (path.name, *modules))
     imports = re.compile(rf"(?m)^\s*(from|import|%run|%load)\b.*\b({stems})\b|import_module\(.*\b({stems})\b")
     saved = set(_SAVED_FILE.findall("\n".join([*cells.values(), *modules.values()])))
@@ -72,7 +72,7 @@ def _shared_words(path: Path, cells: Mapping[int, str], modules: Mapping[str, st
 
 
 def _below_her_call(path: Path, cells: Mapping[int, str]) -> list[str]:
-    """The code below her call of `hx.improve` has not run, so no check would cover an edit of it."""
+    """The code below the call of `hx.improve` has not run, so no check would cover an edit of it."""
     saved = _code_of(path)
     if is_notebook(path.name):
         return [text for number, text in saved.items() if number > max(cells) and text not in cells.values()]
@@ -91,7 +91,7 @@ def _code_of(path: Path) -> dict[int, str]:
 
 
 def _project_files(path: Path) -> Iterator[Path]:
-    """Yield the notebooks and scripts of her project, without those of environments and hidden folders."""
+    """Yield the notebooks and scripts of the user's project, without those of environments and hidden folders."""
     near = [folder for folder in path.resolve().parents[:3] if folder != Path.home()]
     root = next((folder for folder in near if any((folder / mark).exists() for mark in _ROOT_MARKS)), path.parent)
     for folder, folders, files in islice(os.walk(root), MAX_FILES):

@@ -1,4 +1,4 @@
-"""Is her score better than that of always guessing the commonest class, or the mean?"""
+"""Is the score better than that of always guessing the commonest class, or the mean?"""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _are_labels_known(evaluation: SeenEvaluation) -> bool:
-    """A formula, or a function of hers, may have them on either side. Only her split or her model tells which."""
+    """A formula or a custom function may have them on either side. Only the split or the model tells which."""
     call, use = evaluation.score.call, evaluation.use
     has_order = call.own is None and (call.source != "formula" or needs_probabilities(call))
     if has_order or evaluation.candidate is not None or evaluation.score.validation is not None:
@@ -111,7 +111,7 @@ def score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None:
 
 
 def _training_labels(evaluation: SeenEvaluation) -> Array:
-    """The mean of the test labels is more than a guess, as with a trend. But she may have fitted in other units."""
+    """The mean of the test labels is more than a guess, as with a trend. But the fit may have been in other units."""
     if evaluation.candidate is not None:
         splitter = evaluation.candidate.splitter
         if are_equal(splitter.labels[splitter.holdout.scored], evaluation.labels):

@@ -56,7 +56,7 @@ def _is_of_training_rows(evaluation: SeenEvaluation) -> bool:
 
 
 def _have_same_rows(one: SeenEvaluation, other: SeenEvaluation) -> bool:
-    """She may pick by the logarithm of the labels, and report in their own units."""
+    """The user may pick by the logarithm of the labels, and report in the original units."""
     return are_same(one.labels, other.labels) or are_alike(one.labels, other.labels)
 
 
@@ -196,8 +196,8 @@ def _is_picked(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvalua
     if tried in ("rounds", "sets of features"):
         return False
     if tried != "thresholds" and len(turns) >= MANY_SETTINGS and any(turn.score is main.score for turn in turns):
-        return True  # her only scores, of which a reader takes the best
-    # She may have read the best value off a plot, and typed it in.
+        return True  # the file's only scores, of which a reader takes the best
+    # The user may have read the best value off a plot, and typed it in.
     later = [other for other in checked.evaluations if other.score.moment.clock > last.moment.clock]
     start = turns[0].score.moment.clock
     earlier = [other.score.model for other in checked.evaluations if other.score.moment.clock < start]
@@ -225,7 +225,7 @@ def _is_among(evaluation: SeenEvaluation, turns: list[SeenEvaluation]) -> bool:
 
 
 def _is_searched(checked: CheckedRun, evaluation: SeenEvaluation) -> bool:
-    """Whether a cross-validation has scored the same settings, and so may be what she went by."""
+    """Whether a cross-validation has scored the same settings, and so may be what the user went by."""
     model = evaluation.score.model
     validated = (score.model for score in checked.trace.scores if score.validation is not None)
     return model is not None and any(other and other.state.is_like(model.state) for other in validated)
@@ -280,12 +280,12 @@ def _keeps_best(node: ast.AST) -> bool:
 
 
 def _judge_splits(main: SeenEvaluation, turns: list[SeenEvaluation]) -> Finding | None:
-    """A loop over seeds of the split, after which she scores the split that has done best."""
+    """A loop over seeds of the split, after which the file scores the split that has done best."""
     best = _best_of(turns)
     if len(turns) < MIN_SPLITS or best is None or main.score.moment.clock <= turns[-1].score.moment.clock:
         return None
     if not are_same(best.labels, main.labels) or best is turns[0] or best is turns[-1]:
-        return None  # her usual seed, or the variables that the loop has left, may be the best by chance
+        return None  # the user's usual seed, or the variables that the loop has left, may be the best by chance
     return _best_split(turns)
 
 
@@ -313,7 +313,7 @@ def _check_curve(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]
         _, probabilities = cut
         is_above = evaluation.predictions == np.unique(evaluation.predictions)[1]
         edges = (probabilities[is_above].min(), probabilities[~is_above].max())
-        # A forest's probabilities are round, so a threshold of hers may equal one by chance.
+        # A forest's probabilities are round, so the user's threshold may equal one by chance.
         is_round = len(np.unique(probabilities)) < len(probabilities) / 2 or round(float(edges[0]), 3) == edges[0]
         is_in_variable = any(edge in numbers for edge in edges)
         if is_in_variable and (not is_round or _is_best_cut(evaluation.labels, probabilities, edges)):
@@ -340,7 +340,7 @@ def _is_best_cut(labels: Array, probabilities: Array, edges: tuple[float, float]
     precision, recall, of_precision = precision_recall_curve(is_positive, probabilities)
     f1 = (precision * recall / np.maximum(precision + recall, np.finfo(float).tiny))[:-1]
     best = {of_roc[np.argmax(true_rate - false_rate)], of_precision[np.argmax(f1)]}
-    return not best.isdisjoint(set(edges) - {0.5})  # the usual threshold is no choice of hers
+    return not best.isdisjoint(set(edges) - {0.5})  # the usual threshold was not chosen by the user
 
 
 # -- early stopping

@@ -35,7 +35,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     rows = rows_of(checked).of_models
     seen = [sides for sides in rows.sides if sides.has_seen_test_rows and not _is_baseline(sides)]
     problems = [_fitted_on_test(checked, sides) for sides in seen if _are_test_rows(sides, rows)]
-    # A search scores folds for itself. If she reads its best score, that is a candidate for a study.
+    # A search scores folds for itself. If the file reads its best score, that is a candidate for a study.
     is_reported = any(sides.candidate or not sides.is_search for sides in rows.held_out)
     if problems:
         yield from distinct(problems)
@@ -68,13 +68,13 @@ def _are_main_rows_unknown(checked: CheckedRun, rows: RunRows) -> bool:
 
 
 def _is_baseline(sides: Sides) -> bool:
-    """A dummy beside her model learns nothing about single rows, so it scores about the same on any."""
+    """A dummy beside the user's model learns nothing about single rows, so it scores about the same on any."""
     package = type(predictor_of(sides.estimator)).__module__
     return package == "sklearn.dummy" and not sides.is_main
 
 
 def _are_test_rows(sides: Sides, rows: RunRows) -> bool:
-    """Whether her file treats some rows as test rows. A training score beside a test score is fine."""
+    """Whether the file treats some rows as test rows. A training score beside a test score is fine."""
     division = sides.test.division
     held_out = [other for other in rows.held_out if other.fit is not None]
     if any(other.fit is sides.fit for other in held_out):  # as with validation rows that it has also learned from
@@ -181,7 +181,7 @@ def _may_be_held_out(evaluation: SeenEvaluation, seen: list[Sides]) -> bool:
 
 
 def _fitted_values(checked: CheckedRun, rows: RunRows) -> SeenFit | None:
-    """The fit of statsmodels whose `fittedvalues` are all that she scores."""
+    """The fit of statsmodels whose `fittedvalues` are all that the file scores."""
     if rows.sides or not rows.unknown:
         return None
     for fit in checked.trace.flow.fits[::-1]:

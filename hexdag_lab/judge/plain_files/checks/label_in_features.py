@@ -143,7 +143,7 @@ class _FeatureSearch:
         return assignments if reads_label else []
 
     def _forms_of_label(self, label: str) -> set[str]:
-        """The label, the column of which it is the logarithm, and what her code makes of these row by row."""
+        """The label, the column of which it is the logarithm, and what the code makes of these row by row."""
         if label not in self._forms:
             table = self._sides.train.columns.take(self.columns.rows)
             labels = self._labels[0][self.columns.rows]
@@ -153,7 +153,7 @@ class _FeatureSearch:
         return self._forms[label]
 
     def _windows(self, label: str) -> _Twin:
-        """Her code shows that there are windows, and the values that no shift has followed."""
+        """The code shows that there are windows, and the values that no shift has followed."""
         calls = self._origins.calls_of(windows.METHODS)
         read = {name for table in rows_of(self._checked).sources for name in column_names(table)}
         own = [key for key, name in self.columns.names.items() if name not in read or self._origins.of_column(name)]
@@ -169,14 +169,14 @@ class _FeatureSearch:
         return any(windows.has_own_label(frame, name, label, groupings) for frame, label in frames)
 
     def _sum(self, labels: Array, name: str) -> _Twin:
-        """If the sum is in her data, it may be a law, or a table that was made for practice."""
+        """If the sum is in the data, it may be a law, or a table that was made for practice."""
         keys = label_forms.terms_of(self.columns.unscaled_values(), labels)
         if keys and {self.columns.describe(key) for key in keys} <= self._columns_behind_label(name):
             return _Twin(keys, _COMPUTED)
         return _Twin(keys, "{label} follows exactly from {features}. " + _QUESTION, is_proven=False)
 
     def _formula(self, label: str) -> _Twin:
-        """Her code makes the label of nothing but features, as a class of the body mass index."""
+        """The code makes the label of nothing but features, as a class of the body mass index."""
         assignments = self._origins.of_column(label)
         operands: set[str] = set()
         if len(assignments) == 1:
@@ -186,7 +186,7 @@ class _FeatureSearch:
         return _Twin(keys if is_complete else [], f"{_COMPUTED}. {_QUESTION}", is_proven=False)
 
     def _ranges(self, labels: Array) -> Iterator[_Twin]:
-        """Her data has the classes, and a measure that they were cut from, or the row number of a sorted table."""
+        """The data has the classes, and a measure that they were cut from, or the row number of a sorted table."""
         test = self._sides.test
         held_out = frame_of(test.features, spread_rows(len(test), MAX_SAMPLE_ROWS))
         if test.labels.ndim > 1 or codes_of(labels).max() >= label_forms.MAX_CLASSES:
@@ -207,7 +207,7 @@ class _FeatureSearch:
         return bool(name) and self._sides.train.has_column_of_labels(name)
 
     def _are_features_lags(self) -> bool:
-        """She shifts the whole table of features, and leaves the labels in place."""
+        """The file shifts the whole table of features, and leaves the labels in place."""
         features = self._argument(0)
         labels = self._argument(1)
         if features is None or labels is None:
@@ -215,14 +215,14 @@ class _FeatureSearch:
         return self._origins.is_shifted(features.value) and not self._origins.is_shifted(labels.value)
 
     def _rule(self, labels: Array, name: str) -> _Twin:
-        """Her code has cut the classes out of features."""
+        """The code has cut the classes out of features."""
         behind = self._columns_behind_label(name)
         parents = {key: self.columns.values[key] for key, column in self.columns.names.items() if column in behind}
         keys = list(parents) if label_forms.is_rule_of(parents, labels) else []
         return _Twin(keys or self._terms_of_score(behind, parents, labels), _COMPUTED)
 
     def _terms_of_score(self, behind: set[str], parents: dict[Any, Array], labels: Array) -> list[Any]:
-        """She adds features up, cuts the classes out of the sum, and drops only the sum."""
+        """The file adds features up, cuts the classes out of the sum, and drops only the sum."""
         if len(parents) < 2:
             return []
         table = self._sides.train.columns.take(self.columns.rows)
@@ -248,7 +248,7 @@ class _FeatureSearch:
         finding = report("label_in_features", text[0].upper() + text[1:], fix).at(self._place(twin))
         finding = finding.about(*dict.fromkeys(filter(None, [name, *features])))
         finding = replace(finding, honest_value=self.columns.score_without(twin.keys))
-        # Only she knows whether she has both columns when she predicts, so a study may still judge a change.
+        # Only the user knows whether both columns are there at prediction time, so a study may still judge a change.
         return self._sides.weigh(replace(finding, effect="note") if twin.is_in_data else finding)
 
     def _argument(self, position: int) -> Assignment | None:

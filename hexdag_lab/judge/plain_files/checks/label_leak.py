@@ -86,7 +86,7 @@ def _fitted_steps(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
 
 
 def _only_flatters_folds(checked: CheckedRun, fit: SeenFit, sides: Sides) -> bool:
-    """Whether she cross-validates within her training rows, and has test rows that the step has not seen."""
+    """Whether the file cross-validates within its training rows, and has test rows that the step has not seen."""
     if sides.is_main or sides.fit is not None:
         return False
     mains = (other for other in rows_of(checked).of_models.held_out if other.is_main and other.fit is not None)
@@ -115,7 +115,7 @@ def _have_same_counts(labels: Array, sides: Sides) -> bool:
 
 
 def _reaches(checked: CheckedRun, fit: SeenFit, sides: Sides) -> bool:
-    """Whether the model gets what a step has made. She may only look at its scores."""
+    """Whether the model gets what a step has made. The user may only look at its scores."""
     if not leads_to(checked, fit.clock, sides.clock):
         return False
     uses = (use for use in checked.trace.flow.uses if use.estimator is fit.estimator and use.method == "transform")
@@ -156,14 +156,14 @@ def _uses_labels(fit: SeenFit) -> bool | None:
     def output(order: Array) -> bytes:
         restore_generators(states)
         labels = take(fit.labels, order)
-        if isinstance(labels, pd.Series | pd.DataFrame):  # her step may join by the index, which undoes a shuffle
+        if isinstance(labels, pd.Series | pd.DataFrame):  # the step may join by the index, which undoes a shuffle
             labels = labels.set_axis(fit.labels.index.take(rows))
         step = clone(fit.estimator, safe=False)
-        step.fit(features, labels)  # her own class may return nothing
+        step.fit(features, labels)  # a user-defined class may return nothing
         scores = np.asarray(_weights_of(step), np.float32)
         return bytes(scores.tobytes() + hash_rows(step.transform(features)).tobytes())
 
-    with suppress(Exception):  # her step
+    with suppress(Exception):  # the user's step
         shuffled = np.random.Generator(np.random.PCG64(0)).permutation(rows)
         true = output(rows)
         # The third fit tells a step that uses the labels from one that is just random.
@@ -178,13 +178,13 @@ def _weights_of(step: Any) -> Any:
 
 
 def _score_with_honest_step(fit: SeenFit, sides: Sides) -> float | None:
-    """Her score if the step is fitted on the training rows; None unless its output is split as it is."""
+    """The score if the step is fitted on the training rows; None unless its output is split as it is."""
     from sklearn.base import clone
 
     train, test = sides.train.rows, sides.test.rows
     if train is None or test is None or fit.seconds > MAX_REFIT_SECONDS:
         return None
-    with suppress(Exception):  # her step and her model
+    with suppress(Exception):  # the user's step and model
         output = fit.estimator.transform(fit.features) if fit.output is None else fit.output
         if np.array_equal(hash_rows(take(output, test)), sides.test.hashes):
             step = clone(fit.estimator, safe=False)
@@ -233,9 +233,9 @@ def _averages_test_labels(values: Array, labels: Array, is_test: Array) -> bool:
 
 
 def _averages_whole_table(name: str, sides: Sides) -> bool:
-    """She may average prices and then fit their logarithm, or split only a part of the table."""
+    """The file may average prices and then fit their logarithm, or split only a part of the table."""
     if name not in sides.test.columns or not _may_be_average(numbers_of(sides.test.columns[name]), sides.test.labels):
-        return False  # to find the rows in each of her tables takes long
+        return False  # to find the rows in each of the tables takes long
     wholes = (pair for pair in sides.test.wholes(name) if len(pair[0]) > len(sides.train))
     return any(_is_average(column, labels) and not are_alike(column, labels) for column, labels in wholes)
 

@@ -34,7 +34,7 @@ from hexdag_lab.judge.plain_files.running.tracing.data_flow import SeenUse
 
 CHECK = "metric_arguments"
 MAX_TURNS = 12  #: of a loop that are checked, the latest
-MAX_MISTAKES = 10  #: each may cost a prediction, and more of a kind tell her nothing new
+MAX_MISTAKES = 10  #: each may cost a prediction, and more of a kind tell the user nothing new
 
 
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
@@ -45,7 +45,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     outputs = ModelOutputs(checked.trace.flow)
     named: set[object] = set()
     turns = Counter[object]()
-    # The main score comes first, so that a call in her loop or function gets the value of that turn.
+    # The main score comes first, so that a call in a loop or function gets the value of that turn.
     for evaluation in [checked.main, *reversed(checked.evaluations)]:
         site = evaluation.score.moment.site
         turns[evaluation.score.sites] += 1
@@ -84,7 +84,7 @@ def _report(checked: CheckedRun, evaluation: SeenEvaluation, mistake: ArgumentMi
     finding = report(CHECK, mistake.text, mistake.advice).at(checked.locate(site)).about(*mistake.columns)
     finding = replace(finding, honest_value=mistake.honest_value)
     finding = replace(finding, is_of_other_score=not checked.is_main(evaluation))
-    # A study compares her number fairly as long as that is of its model and rows, whatever other scores get.
+    # A study compares the user's number fairly as long as that is of its model and rows, whatever other scores get.
     if not (mistake.is_mismatch and checked.chosen is not None and evaluation.score in checked.chosen.calls):
         finding = replace(finding, effect="note")
     return finding if mistake.fix is None else FixHint(finding, mistake.fix, (site, *mistake.sites))
@@ -95,7 +95,7 @@ def _differ(one: float, other: float) -> bool:
 
 
 def _is_swapped(outputs: ModelOutputs, evaluation: SeenEvaluation) -> bool:
-    """Two models may be compared with each other, and her own function may take its arguments in any order."""
+    """Two models may be compared with each other, and a custom function may take its arguments in any order."""
     score = evaluation.score
     first, second = score.call.arguments
     if score.call.own is not None or outputs.source_of(second, score.moment.clock) is not None:

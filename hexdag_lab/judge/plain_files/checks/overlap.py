@@ -33,7 +33,7 @@ MIN_DEVIATIONS = 2.5  #: of the scores of as many random test rows, from which t
 
 
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
-    """Fail rows that her code puts on both sides, and copies in her data that change the score."""
+    """Fail rows that the code puts on both sides, and copies in the data that change the score."""
     rows = rows_of(checked)
     scores = [sides for sides in rows.held_out if sides.is_main or not sides.is_search]
     resampled: dict[CallSite, Finding | FixHint] = {}
@@ -54,7 +54,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     for call, finding in (*_resampled_test_rows(checked, scores), *_resampled_searches(checked, rows.held_out)):
         resampled.setdefault(call.moment.site, finding.at(checked.locate(call.moment.site)))
     yield from resampled.values()
-    if copied:  # the same copies reach each of her scores
+    if copied:  # the same copies reach each of the file's scores
         worst = next((finding for finding in copied if finding.state == "failed"), copied[0])
         yield replace(worst, effect=copied[0].effect)
     elif not resampled and not can_tell:
@@ -96,7 +96,7 @@ def _resampled_test_rows(checked: CheckedRun, scores: list[Sides]) -> Iterator[t
 
 
 def _resampled_searches(checked: CheckedRun, held_out: list[Sides]) -> Iterator[tuple[Resampling, Finding]]:
-    """Find a search on resampled rows whose best score she reads. Her test score is sound all the same."""
+    """Find a search on resampled rows whose best score the file reads. The test score is sound all the same."""
     for sides in held_out if "best_score_" in checked.run.file.text() else ():
         division = sides.test.division
         if sides.is_main or not sides.is_search or division is None:
@@ -179,7 +179,7 @@ def _report_copies(sides: Sides, copies: Copies) -> Finding:
 
 
 def _score_without(sides: Sides, is_copy: Array) -> float | None:
-    """One fold of a cross-validation would be no match for her mean."""
+    """One fold of a cross-validation would be no match for the mean."""
     evaluation = sides.evaluation
     if evaluation is None or sides.fit is None or (evaluation.candidate and len(evaluation.candidate.calls) > 1):
         return None
@@ -190,7 +190,7 @@ def _score(sides: Sides, scored: tuple[Array, Array], rows: RowNumbers) -> float
     metric = sides.metric()
     if metric is None or len(rows) < MIN_RESCORED_ROWS:
         return None
-    with suppress(Exception):  # her metric may need both classes
+    with suppress(Exception):  # the user's metric may need both classes
         value = float(metric(scored[0][rows], scored[1][rows]))
         return value if isfinite(value) else None
     return None

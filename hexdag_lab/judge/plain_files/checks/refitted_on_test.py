@@ -24,7 +24,7 @@ from hexdag_lab.judge.plain_files.running.tracing.data_flow import SeenFit
 
 CHECK = "refitted_on_test"
 ADVICE = "use transform on the test rows, with the object that was fitted on the training rows"
-MAX_NAMED_COLUMNS = 3  #: a scaler of all her features is not about columns
+MAX_NAMED_COLUMNS = 3  #: a scaler of all the features is not about columns
 
 
 class Refit(NamedTuple):
@@ -113,7 +113,7 @@ def _changes_values(flow: TransformerFlow, refit: Refit, first: SeenFit) -> bool
     output = refit.transforms[0].output
     try:
         honest = fitted_afresh(first, first.features, first.labels).transform(refit.fit.features)
-    except Exception:  # the test rows have a new category, or it is a class of hers that cannot be cloned
+    except Exception:  # the test rows have a new category, or it is a user-defined class that cannot be cloned
         return _gives_other_codes(refit.transforms[0], first)
     return not flow.have_same_values(honest, output)
 

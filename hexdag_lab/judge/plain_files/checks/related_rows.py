@@ -81,7 +81,7 @@ def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _is_sorted_by_class(sides: Sides) -> bool:
-    """Whether each class is one block of her table, and the test rows are a block too."""
+    """Whether each class is one block of the table, and the test rows are a block too."""
     train, test = sides.train, sides.test
     if train.labels.ndim > 1 or test.labels.ndim > 1 or "Time" in getattr(test.division, "name", "") or len(test) < 2:
         return False
@@ -177,7 +177,7 @@ def _shuffled_series(sides: Sides) -> Iterator[Finding]:
 
 
 def _orders(sides: Sides) -> Iterator[tuple[str, Array]]:
-    """Yield each column of dates for both sides, and then the order of her table, which has no name."""
+    """Yield each column of dates for both sides, and then the order of the table, which has no name."""
     train, test = sides.train, sides.test
     columns = [(name, train.columns[name], test.columns[name]) for name in train.columns if name in test.columns]
     if isinstance(train.index, pd.DatetimeIndex) and test.index is not None:

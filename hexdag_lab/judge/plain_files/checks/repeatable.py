@@ -25,7 +25,7 @@ _SAMPLING_CALLS = ("resample", "sample")
 
 
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint | Suspicion]:
-    """Warn of a split without a seed, suspect other lines that draw without one, or else compare her saved output."""
+    """Warn of a split without a seed, suspect other lines that draw without one, or else compare the saved output."""
     main = checked.main
     if main is None:
         yield not_run(CHECK, "Not checked for seeds, because no score was found")
@@ -58,7 +58,7 @@ def _is_surely_seeded(main: SeenEvaluation) -> bool:
 
 
 def her_seed(texts: Iterable[str]) -> int:
-    """Return the first `random_state` in her cells and modules, or the default. The advice and the fix both use it."""
+    """Return the first `random_state` in the cells and modules, or the default. The advice and the fix both use it."""
     for text in texts:
         try:
             _, tree = translate_cell(text)
@@ -184,7 +184,7 @@ def _suspect_model(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Suspic
     own = _sites_of(checked, parts)
     sites = list(own)
     if own:
-        # The fix seeds her other models too, or one of them would win her comparison in the next run.
+        # The fix seeds the file's other models too, or one of them would win the comparison in the next run.
         for rival in rivals:
             sites += _sites_of(checked, _parts_that_need_a_seed(rival))
     place = checked.locate(own[0] if own else (main.fit or main.score.moment).site)

@@ -1,4 +1,4 @@
-"""What she should know of the run, although it is no mistake."""
+"""What the user should know of the run, although it is no mistake."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from hexdag_lab.judge.plain_files.running.first_run.unfit import why_score_is_lo
 
 
 def check_metric(checked: CheckedRun) -> Iterator[Finding]:
-    """Does the chosen metric reward what she wants? And if the file seems to score but does not, why not?"""
+    """Does the chosen metric reward what the user wants? And if the file seems to score but does not, why not?"""
     if (lost := why_score_is_lost(checked.run)) is not None:
         yield not_run("metric", lost.message[0].upper() + lost.message[1:], lost.fix)
     if checked.main is not None and (near := printed_instead(checked.main)) is not None:

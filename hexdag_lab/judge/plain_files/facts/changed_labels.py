@@ -1,4 +1,4 @@
-"""Finds test labels that her code has capped, filled in or balanced, by comparing them with those of her files."""
+"""Finds test labels that the code has capped, filled in or balanced, by comparing them with those of the data files."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LABEL_UNITS = (np.positive, np.log, np.log1p, np.log10, np.sqrt)
 
 
 def find_changed_labels(checked: CheckedRun, sides: Sides, sources: list[Any]) -> Iterator[Finding]:
-    """Yield a warning if the scored labels are not as her files have them."""
+    """Yield a warning if the scored labels are not as the data files have them."""
     names = sides.train.label_names
     if len(names) != 1 or sides.test.labels.ndim > 1:
         return
@@ -43,7 +43,7 @@ def find_changed_labels(checked: CheckedRun, sides: Sides, sources: list[Any]) -
 
 
 def _find_replaced_labels(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iterator[Finding]:
-    """Nearly all values are as often there as in her files, but a limit or a mean is there more often."""
+    """Nearly all values are as often there as in the data files, but a limit or a mean is there more often."""
     labels = sides.test.labels
     if sides.is_split and sides.train.labels.dtype.kind in "iuf":
         labels = np.concatenate([sides.train.labels, labels])
@@ -75,7 +75,7 @@ def _find_replaced_labels(checked: CheckedRun, sides: Sides, read: Array, name: 
 
 
 def _find_balanced_classes(checked: CheckedRun, sides: Sides, read: pd.Series, name: str) -> Iterator[Finding]:
-    """She has drawn as many rows of the common class as there are of the rare one."""
+    """The file has drawn as many rows of the common class as there are of the rare one."""
     division = sides.test.division
     if division is None or not sides.is_split or read.nunique() < 2:
         return

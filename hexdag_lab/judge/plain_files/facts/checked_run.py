@@ -55,8 +55,8 @@ class CheckedRun:
 
     Attributes:
         chosen: The score that a study would improve; None if there is none.
-        modules: The paths of her modules, from the file's folder.
-        named: The scores that her `score=` names, if none of them fits a study.
+        modules: The paths of the user's modules, from the file's folder.
+        named: The scores that the user's `score=` names, if none of them fits a study.
         has_read_saved_output: Whether a check has compared the score with what the saved notebook shows.
     """
 
@@ -124,14 +124,14 @@ class CheckedRun:
         return SeenEvaluation(score, position, use, fit, candidate)
 
     def _fit_of_original(self, use: SeenUse) -> SeenFit | None:
-        """A model that she has saved and loaded again is another object, which predicts as the fitted one."""
+        """A model that the file has saved and loaded again is another object, which predicts as the fitted one."""
         flow = self.trace.flow
         if any(fit.estimator is use.estimator for fit in flow.fits):
             return None
         latest = {id(fit.estimator): fit for fit in flow.fits if type(fit.estimator) is type(use.estimator)}
         fits = [fit for fit in latest.values() if fit.clock < use.clock]
         for fit in fits[::-1][:MAX_RIVAL_USES]:
-            with suppress(Exception):  # her model
+            with suppress(Exception):  # the user's model
                 rows = take(use.features, np.arange(min(length(use.features), MAX_COMPARED_ROWS)))
                 if are_equal(as_array(fit.estimator.predict(rows)), as_array(use.estimator.predict(rows))):
                     return fit
@@ -190,7 +190,7 @@ def _labels_position(score: SeenScore, use: SeenUse | None) -> int:
     """The labels come first, unless only the first argument is made of the model's output."""
     if use is None:
         return 0
-    if use.output is None:  # her own `evaluate` gets the features first
+    if use.output is None:  # a custom `evaluate` gets the features first
         return int(score.call.own is not None and score.sites[-1] == use.site)
     for is_source in (is_output, follows_from):
         first, second = (is_source(argument, use.output) for argument in score.call.arguments)

@@ -20,11 +20,11 @@ MIN_VALUES = 20  #: in some column. With fewer, columns that depend on each othe
 MIN_VALUES_PER_ROW = 0.1
 MIN_TEXT_LENGTH = 30  #: from which two people do not write the same text by chance
 MIN_WORDS = 5
-MIN_SINGLE_SHARE = 0.8  #: of the copies. The others may be alike by chance in her files
+MIN_SINGLE_SHARE = 0.8  #: of the copies. The others may be alike by chance in the data files
 
 
 class Copies(NamedTuple):
-    """For each test row, whether it is a training row too. `are_made`: her code has put it on both sides."""
+    """For each test row, whether it is a training row too. `are_made`: the user's code has put it on both sides."""
 
     is_copy: Array
     are_made: bool
@@ -36,9 +36,9 @@ class Copies(NamedTuple):
 
 
 class RowComparison:
-    """Compares two sides in their features, their labels and all her other columns but the ids.
+    """Compares two sides in their features, their labels and all the other columns but the ids.
 
-    If the test rows `are_recoded`, a copy has other features than its original, so only her columns are compared."""
+    If the test rows `are_recoded`, a copy has other features than its original, so only the columns are compared."""
 
     def __init__(self, sides: Sides, *, are_recoded: bool = False) -> None:
         self._sides = sides
@@ -49,7 +49,7 @@ class RowComparison:
         if self.can_tell and not are_comparable:
             self._features = np.zeros_like(self._features)
         labels = np.concatenate([hash_rows(sides.train.labels), hash_rows(sides.test.labels)])
-        # Her metric may get the labels in other units than the model.
+        # The user's metric may get the labels in other units than the model.
         self._labels = labels if self._matches(labels).any() else np.zeros_like(labels)
 
     def _matches(self, hashes: Array) -> Array:
@@ -61,7 +61,7 @@ class RowComparison:
         return self._matches(combined([self._features, self._labels]))
 
     def copies(self, sources: list[Any]) -> Copies | None:
-        """Return None if there are none, or no more than chance explains. `sources` are the frames that she reads."""
+        """Return None if there are none, or no more than chance explains. `sources` are the frames that were read."""
         if (same := self._same_rows()) is not None:
             return Copies(same, not self._may_be_in_files(same, sources))
         if self.is_equal.mean() <= MIN_DUPLICATE_SHARE:
@@ -108,7 +108,7 @@ class RowComparison:
         return [name for name in train.columns if name in test.columns and name not in train.label_names]
 
     def _table(self) -> pd.DataFrame:
-        """Her columns of both sides without the labels; else the features."""
+        """The table's columns of both sides without the labels; else the features."""
         train, test = self._sides.train, self._sides.test
         if names := self._names():
             return pd.concat([train.columns[names], test.columns[names]], ignore_index=True)
@@ -143,7 +143,7 @@ def _is_long_text(column: pd.Series) -> bool:
 
 
 def _are_single_in(sources: list[Any], table: pd.DataFrame) -> bool:
-    """Whether the numbers of some rows stand in her files as they are, and nearly all of them only once."""
+    """Whether the numbers of some rows stand in the data files as they are, and nearly all of them only once."""
     frames = [table, *map(frame_of, sources)]
     names = [name for name in table.select_dtypes("number") if all(name in frame for frame in frames)]
     if not sources or not names:

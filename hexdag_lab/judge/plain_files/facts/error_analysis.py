@@ -1,4 +1,4 @@
-"""Works out where her model is wrong: on a fold of its training rows if it can, so that looking costs no test rows."""
+"""Works out where the model is wrong: on a fold of its training rows if it can, so that looking costs no test rows."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ def find_errors(checked: CheckedRun) -> ModelErrors | None:
             warnings.simplefilter("ignore")
             predicted = _predict_fold(main) or _scored_rows(main)
             return None if predicted is None else _analyse(main, predicted)
-    except Exception:  # her values can be anything, and the report is whole without this
+    except Exception:  # the user's values can be anything, and the report is whole without this
         return None
     finally:
         restore_generators(generators)
 
 
 def _predict_fold(main: SeenEvaluation) -> _Predicted | None:
-    with suppress(Exception):  # her model may not be cloned, or fail on fewer rows
+    with suppress(Exception):  # the user's model may not be cloned, or fail on fewer rows
         if main.candidate is not None:
             return _fit_and_predict(main, main.candidate.splitter)
     return None
@@ -90,7 +90,7 @@ def _fit_and_predict(main: SeenEvaluation, splitter: Splitter) -> _Predicted | N
             return None
         if not np.isin([*train, *rows], splitter.holdout.train).all():  # a sliding window has left them behind
             return None
-        # Further arguments may hold her test rows, and her own class may do anything when it is fitted.
+        # Further arguments may hold the test rows, and a user-defined class may do anything when it is fitted.
         if any(not name.endswith(("sample_weight", "verbose")) for name in fit.keywords.keys() - {"X", "y"}):
             return None
         if is_own(type(fit.estimator).__module__):
@@ -193,7 +193,7 @@ def _bin_residuals(predictions: Array, residuals: Array) -> tuple[ResidualBin, .
 
 
 def _describing_table(main: SeenEvaluation, predicted: _Predicted) -> pd.DataFrame:
-    """The columns as she has split them, which have their names and units; else those that the model gets."""
+    """The columns as the file has split them, which have their names and units; else those that the model gets."""
     if main.candidate is not None and predicted.rows is not None:
         splitter = main.candidate.splitter
         if (table := _first_frame(splitter.tables)) is not None:

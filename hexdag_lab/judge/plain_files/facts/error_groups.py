@@ -91,7 +91,7 @@ def _conditions(column: pd.Series) -> Iterator[tuple[str, Array]]:
 
 def _ranges(values: Array) -> Iterator[tuple[str, Array]]:
     quantiles = np.quantile(values[np.isfinite(values)], QUANTILES, method="nearest")
-    # Each limit is the number that she reads, so that her own filter gives the same rows.
+    # Each limit is the number that the user reads, so that a hand-written filter gives the same rows.
     names = {float(name.replace(",", "")): name for name in map(spell_amount, quantiles)}
     limits = sorted(names)
     for index, low in enumerate(limits):

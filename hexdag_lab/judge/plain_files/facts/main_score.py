@@ -46,7 +46,7 @@ class MeasuredScore(NamedTuple):
         return min(1.0, float(labels.var()))
 
 
-# Several checks ask, and the interval takes many calls of her metric.
+# Several checks ask, and the interval takes many calls of the user's metric.
 _MEASURED = WeakKeyDictionary[CheckedRun, MeasuredScore]()
 
 
@@ -63,7 +63,7 @@ def _measure(main: SeenEvaluation) -> MeasuredScore:
     value = main.score.call.score if main.candidate is None else main.candidate.value
     scoring = Scoring.of(main)
     if scoring is not None:
-        with suppress(Exception):  # her values can be anything, and the score is known without this
+        with suppress(Exception):  # the user's values can be anything, and the score is known without this
             uncertainty = estimate_uncertainty(main, scoring, value)
             return MeasuredScore(main, value, scoring, _perfect_value(scoring, value), uncertainty)
     return MeasuredScore(main, value, scoring)
@@ -111,7 +111,7 @@ def _name_label(checked: CheckedRun, main: SeenEvaluation) -> str:
     if main.fit is not None and main.fit.labels is not None:
         tables.insert(0, main.fit.labels)
         versions.insert(0, as_array(main.fit.labels))
-    # Her arrays have no names, but the table from which she has split them may have.
+    # The arrays have no names, but the table from which the file has split them may have.
     for division in checked.trace.divisions_before(main.score.moment, "call")[:1]:
         tables += division.arrays
         wholes = (all_labels(division.arrays, side, main.labels) for pair in division.pairs for side in pair)

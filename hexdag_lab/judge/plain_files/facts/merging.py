@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from hexdag_lab.core.evidence.finding import Finding
 
-#: Each of these mistakes makes her predictions depend on the test labels.
+#: Each of these mistakes makes the predictions depend on the test labels.
 _CAUSES = ("label_in_features", "label_leak", "held_out", "overlap")
 
 
@@ -26,7 +26,7 @@ def merge(first: Sequence[Finding], hidden: Sequence[Finding]) -> list[Finding]:
             continue  # the first run has seen even less
         elif not any(finding.is_problem for finding in of_same_check):
             findings = [later, *(finding for finding in findings if finding.check != later.check)]
-        elif later.state == "passed":  # her step uses the test labels, but her predictions are the same without them
+        elif later.state == "passed":  # the step uses the test labels, but the predictions are the same without them
             findings = [
                 replace(finding, effect="note") if finding.check == later.check else finding for finding in findings
             ]

@@ -28,7 +28,7 @@ class ArgumentMistake(NamedTuple):
     Attributes:
         is_mismatch: Whether its value is no measure of the model on these rows at all.
         sites: The calls beside that of the metric which the `fix` has to change.
-        is_proven: False if she may have meant it so.
+        is_proven: False if the user may have meant it so.
     """
 
     text: str

@@ -1,4 +1,4 @@
-"""The columns that a model is fitted on, under her names, and what its score is without some of them."""
+"""The columns that a model is fitted on, under the user's names, and what its score is without some of them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class ModelColumns:
 
     Attributes:
         values: Each feature as numbers, by its name or else its position.
-        names: Her name for each feature that has one. Those of an array are found by its values.
+        names: The user's name for each feature that has one. Those of an array are found by its values.
     """
 
     def __init__(self, sides: Sides) -> None:
@@ -49,11 +49,11 @@ class ModelColumns:
                 self.names.setdefault(key, name)
 
     def describe(self, key: Any) -> str:
-        """Return her name of a feature, or its position."""
+        """Return the user's name of a feature, or its position."""
         return self.names.get(key, f"column {key}")
 
     def unscaled_values(self) -> dict[Any, Array]:
-        """Return the features as her table has them, as far as it does."""
+        """Return the features as the table has them, as far as it does."""
         table = self._sides.train.columns.take(self.rows)
         named = {key: numbers_of(table[name]) for key, name in self.names.items() if name in table}
         return self.values | named
@@ -65,7 +65,7 @@ class ModelColumns:
         sides = self._sides
         if wrapped_by(sides.estimator) is None:
             return True
-        with suppress(Exception):  # her model
+        with suppress(Exception):  # the user's model
             sample = take(sides.train.features, self.rows)
             model = sides.estimator
             if sides.fit is None:
@@ -75,15 +75,15 @@ class ModelColumns:
         return False
 
     def score_without(self, keys: list[Any]) -> float | None:
-        """Return her score with a model that is fitted without some features; None if that is not quick."""
-        with suppress(Exception):  # her model may ask for these columns by name
+        """Return the score with a model that is fitted without some features; None if that is not quick."""
+        with suppress(Exception):  # the user's model may ask for these columns by name
             sides = self._sides
             return refitted_score(sides, _without(sides.train.features, keys), _without(sides.test.features, keys))
         return None
 
 
 def refitted_score(sides: Sides, train: Any, test: Any) -> float | None:
-    """Return her score with a clone of her model on other features; None if it cannot be repeated quickly."""
+    """Return the score with a clone of the model on other features; None if it cannot be repeated quickly."""
     from sklearn.base import clone
 
     evaluation = sides.evaluation

@@ -26,7 +26,7 @@ class ModelOutputs:
         self._by_rows: dict[int, list[tuple[SeenUse, Array]]] = defaultdict(list)
         for use in flow.uses:
             if use.method != "transform" and length(use.output):
-                with suppress(TypeError, ValueError):  # her model may return anything
+                with suppress(TypeError, ValueError):  # the user's model may return anything
                     is_array = isinstance(use.output, np.ndarray) and use.output.dtype.kind in "biufU"
                     is_ready = is_array and use.output.shape[1:] != (1,)
                     output = use.output if is_ready else as_array(use.output)
@@ -109,7 +109,7 @@ def is_of_model(fit: SeenFit) -> bool:
 
 def predict_with(estimator: Any, method: str, features: Any) -> Array | None:
     """Return None if the model does not take these rows."""
-    with suppress(Exception), warnings.catch_warnings():  # her model
+    with suppress(Exception), warnings.catch_warnings():  # the user's model
         warnings.simplefilter("ignore")
         return as_array(getattr(estimator, method)(features))
     return None

@@ -1,4 +1,4 @@
-"""Finds the lines of her code that make a column or a table, so that a finding stands at its cause."""
+"""Finds the lines of the user's code that make a column or a table, so that a finding stands at its cause."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _PASSING = re.compile("(as)?array|DataFrame|fit_resample|(fit_)?transform|get_du
 
 
 class Assignment(NamedTuple):
-    """An expression of her code, and the variable or the column that gets its value."""
+    """An expression of the user's code, and the variable or the column that gets its value."""
 
     target: str
     is_column: bool
@@ -37,7 +37,7 @@ class Assignment(NamedTuple):
 
 
 class Origins:
-    """The assignments of her file and her modules, without those of functions that never ran."""
+    """The assignments of the user's file and modules, without those of functions that never ran."""
 
     def __init__(self, checked: CheckedRun) -> None:
         self._checked = checked
@@ -70,17 +70,17 @@ class Origins:
         return self._checked.run.file.locate_code(assignment.file, assignment.line, self._checked.modules)
 
     def of_column(self, name: str) -> list[Assignment]:
-        """Return the assignments to a column, in the order of her code."""
+        """Return the assignments to a column, in the order of the code."""
         return [assignment for assignment in self._assignments if assignment.is_column and assignment.target == name]
 
     def calls_of(self, methods: Collection[str]) -> list[Assignment]:
-        """Return her calls of some methods, each as an assignment without a target."""
+        """Return the calls of some methods, each as an assignment without a target."""
         calls = ((file, node) for file, node in self._nodes if isinstance(node, ast.Call))
         named = ((file, call) for file, call in calls if getattr(call.func, "attr", "") in methods)
         return [Assignment("", False, call, file, call.lineno) for file, call in named]
 
     def groupings(self) -> list[list[str]]:
-        """Return the lists of names by which her code groups rows."""
+        """Return the lists of names by which the code groups rows."""
         groupings: dict[tuple[str, ...], None] = {}
         for call in (assignment.value for assignment in self.calls_of({"groupby", "group_by", "over"})):
             given = [*getattr(call, "args", ()), *(keyword.value for keyword in getattr(call, "keywords", ()))]
@@ -157,7 +157,7 @@ class Origins:
         return [other for other in self._assignments if id(other.value) in earlier]
 
     def columns_behind(self, value: ast.AST) -> set[str]:
-        """Return the names that an expression may read as columns, also through her columns, functions and limits."""
+        """Return the names that an expression may read as columns, also through other columns, functions and limits."""
         names: set[str] = set()
         seen: set[int] = set()
         pending = [value]
@@ -175,7 +175,7 @@ class Origins:
         return names
 
     def forms_of(self, column: str) -> set[str]:
-        """Return a column, and those that her code makes of its value in the same row and never changes."""
+        """Return a column, and those that the code makes of its value in the same row and never changes."""
         forms = {column}
         for assignment in self._assignments:
             is_once = assignment.is_column and len(self.of_column(assignment.target)) == 1
@@ -219,7 +219,7 @@ class Origins:
         return _has_shift(value)
 
     def operands_of(self, value: ast.AST, steps: int = MAX_STEPS) -> set[str] | None:
-        """Return the columns of her data that alone give each value of a formula; None if anything else may count."""
+        """Return the columns of the data that alone give each value of a formula; None if anything else may count."""
         parts: list[ast.expr]
         match value:
             case ast.Constant():

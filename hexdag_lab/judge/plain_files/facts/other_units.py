@@ -38,7 +38,7 @@ def find_other_units(checked: CheckedRun) -> Iterator[Finding]:
     for sides, finding in compared:
         if finding is None:
             continue
-        # Beside its true score, she may be testing how the model bears a broken feature.
+        # Beside its true score, the user may be testing how the model bears a broken feature.
         if any(other.fit is sides.fit and its_finding is None for other, its_finding in compared):
             finding = caution(CHECK, finding.text, finding.advice).about(*finding.columns)
         yield sides.weigh(finding.at(checked.locate(sides.site)))
@@ -77,7 +77,7 @@ def _compare_column(sides: Sides, key: Any, train: Array, test: Array) -> Findin
     division = sides.test.division
     if division is None or division.kind != "call" or not division.options.get("shuffle", True):
         return None
-    # The sides of a random split are alike in each column, unless her code has treated them differently.
+    # The sides of a random split are alike in each column, unless the code has treated them differently.
     train = train[np.isfinite(train)]
     test = test[np.isfinite(test)]
     if not _are_apart(train, test, MIN_DISTANCE if sides.is_split else MIN_RESAMPLED_DISTANCE):
@@ -120,7 +120,7 @@ def _are_apart(train: Array, test: Array, min_distance: float) -> bool:
 
 
 def _have_other_codes(sides: Sides, key: Any) -> bool:
-    """Whether some text of the table that she has split gets one number on one side, and another on the other."""
+    """Whether some text of the table that the file has split gets one number on one side, and another on the other."""
     if not sides.is_split or not isinstance(key, str):
         return False
     train_codes = _codes_of(sides.train, key)

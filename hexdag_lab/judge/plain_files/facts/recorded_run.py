@@ -29,15 +29,15 @@ class FirstRead(NamedTuple):
 
 
 class RecordedRun(NamedTuple):
-    """Her first run. Statements are given as `statement_keys` has them.
+    """The file's first run. Statements are given as `statement_keys` has them.
 
     Attributes:
-        modules: Her modules by name. They are never stored, so they keep their secrets.
+        modules: The user's modules by name. They are never stored, so they keep their secrets.
         written_modules: The paths of those that the run writes itself.
         reads: What each call of a reader has returned, in its order.
         inputs: The files that it has read.
-        git_files: What stands in for her repository.
-        copy_root: The folder below which it had the twins of her folders.
+        git_files: What stands in for the user's repository.
+        copy_root: The folder below which it had the twins of the user's folders.
         side_statements: Those that change no table, score nothing, and draw no random number.
         displays: Those of them that only draw or print.
         failed: The statements that have failed.
@@ -114,7 +114,7 @@ def _can_skip(checked: CheckedRun, index: int) -> bool:
 def _reads(checked: CheckedRun) -> dict[ReadKey, list[FirstRead]]:
     reads: dict[ReadKey, list[FirstRead]] = {}
     for result in checked.trace.results:
-        # A generated data set needs no file, and has to move the generators as it does for her.
+        # A generated data set needs no file, and has to move the generators as in the user's own run.
         if not result.is_own and not result.key.function.startswith("make_"):
             reads.setdefault(result.key, []).append(FirstRead(result.value, result.written_by is not None))
     return reads

@@ -34,8 +34,8 @@ class RunInputs(NamedTuple):
     """What the first run has depended on.
 
     Attributes:
-        modules: The texts of her modules, by their path from her file's folder. They keep their secrets.
-        reads: The files and folders that it has read, with her modules.
+        modules: The texts of the user's modules, by their path from the file's folder. They keep their secrets.
+        reads: The files and folders that it has read, with the user's modules.
         written: The files that it has written or removed.
         is_complete: False if it has also read what cannot be watched, such as a server.
         is_copied: Whether it ran in a private copy, so that it has written none of those files itself.

@@ -109,7 +109,7 @@ class _SideFinder:
         if use.labels is not None:
             return self._of_use(use, use.labels, evaluation)
         if not (is_output(evaluation.predictions, use.output) or follows_from(evaluation.predictions, use.output)):
-            # The last model stands for a blend, but proves nothing against her.
+            # The last model stands for a blend, but proves nothing against the file.
             last = self._of_use(use, evaluation.labels, evaluation)
             return None if last is None or last.has_seen_test_rows else last
         if use.method != OUT_OF_FOLD:
@@ -128,7 +128,7 @@ class _SideFinder:
         return None if use is None else self._of_use(use, splitter.labels[turn.test], None)
 
     def _of_split(self, evaluation: SeenEvaluation) -> Sides | None:
-        """Her split tells the rows of a blend of models, or of a formula of her own, but not their features."""
+        """The split tells the rows of a blend of models, or of a hand-written formula, but not their features."""
         if evaluation.candidate is None:
             return None
         splitter = evaluation.candidate.splitter
@@ -189,7 +189,7 @@ def _are_labels(table: Any, rows: RowNumbers, labels: Array) -> bool:
 def _read_tables(trace: Trace) -> Iterator[Any]:
     for result in trace.results:
         if not result.is_own:
-            with suppress(Exception):  # her objects
+            with suppress(Exception):  # the user's objects
                 yield from (table for _, table in tables_in(result.value.view()))
 
 

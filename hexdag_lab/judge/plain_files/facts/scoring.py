@@ -1,4 +1,4 @@
-"""`Scoring`: one of her scores as a function that a check can call with other labels or predictions."""
+"""`Scoring`: one of the file's scores as a function that a check can call with other labels or predictions."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ class Scoring(NamedTuple):
 
     @classmethod
     def of(cls, evaluation: SeenEvaluation) -> Scoring | None:
-        """Return None if it is her own function, and cannot be called again or has no direction."""
-        with suppress(Exception):  # her function
+        """Return None if it is a custom function, and cannot be called again or has no direction."""
+        with suppress(Exception):  # the user's function
             scorer = _scorer_of(evaluation)
             return cls(evaluation.score.call, scorer.load(), scorer.best, evaluation.labels, evaluation.predictions)
         return None

@@ -1,4 +1,4 @@
-"""The training rows and the test rows behind a score, as the model got them and as her tables have them."""
+"""The training rows and the test rows behind a score, as the model got them and as the user's tables have them."""
 
 from __future__ import annotations
 
@@ -51,8 +51,8 @@ class Side:
 
     Attributes:
         features: What the model got.
-        given_labels: As her code had them; None if it gave none.
-        frames: Her frames that may have these rows, with more columns.
+        given_labels: As the code had them; None if it gave none.
+        frames: The user's frames that may have these rows, with more columns.
         division: The split of which they are a side, with their `rows` in it; None if that is not known.
     """
 
@@ -86,7 +86,7 @@ class Side:
 
     @cached_property
     def columns(self) -> pd.DataFrame:
-        """Her named columns for these rows, also those that the model does not get."""
+        """The user's named columns for these rows, also those that the model does not get."""
         by_name: dict[str, pd.Series] = {}
         for table in self._aligned_tables():
             for name, column in frame_of(table).items():
@@ -96,7 +96,7 @@ class Side:
 
     @cached_property
     def label_names(self) -> list[str]:
-        """The columns that have the labels: those that she has named, or else all that are like them."""
+        """The columns that have the labels: those that the file has named, or else all that are like them."""
         given = [self.given_labels, *(self.division.arrays[1:] if self.division else ())]
         for labels in given:
             names = column_names(labels) if hasattr(labels, "columns") else [getattr(labels, "name", None)]
@@ -108,18 +108,18 @@ class Side:
         return sorted(like, key=lambda name: name in column_names(self.features))[:1]
 
     def has_column_of_labels(self, name: str) -> bool:
-        """Return whether her column of some name has these labels, and has not only lent them its name."""
+        """Return whether the column of some name has these labels, and has not only lent them its name."""
         tables = (frame_of(table[name]) for table in self._aligned_tables() if name in column_names(table))
         alike = [has_labels(table, self.labels) for table in tables]
         return bool(alike) and all(alike)
 
     def wholes(self, name: str) -> Iterator[tuple[Array, Array]]:
-        """Yield a column and the labels, in the units of each larger frame of hers that has all of these rows."""
+        """Yield a column and the labels, in the units of each larger frame that has all of these rows."""
         for frame, label in self.whole_frames(name):
             yield numbers_of(frame[name]), numbers_of(frame.iloc[:, label])
 
     def whole_frames(self, name: str) -> Iterator[tuple[pd.DataFrame, int]]:
-        """Yield each larger frame of hers that has these rows of a column, with the position of the labels in it."""
+        """Yield each larger frame that has these rows of a column, with the position of the labels in it."""
         if name not in self.columns or self.labels.ndim > 1:
             return
         for table in {id(frame): frame for frame in self.frames}.values():
@@ -174,7 +174,7 @@ class Sides:
 
     Attributes:
         site: The call that has predicted the test rows.
-        estimator: None if no model was seen. Then the features are those of her split.
+        estimator: None if no model was seen. Then the features are those of the split.
         fit: None likewise, and in a cross-validation.
         evaluation: None for a framework's own `evaluate`.
         is_main: Whether the report is about this score.
@@ -230,7 +230,7 @@ class Sides:
         )
 
     def metric(self) -> MetricFunction | None:
-        """Return her metric, if it can score some of the test rows."""
+        """Return the metric, if it can score some of the test rows."""
         evaluation = self.evaluation
         if evaluation is None:
             return None
@@ -255,7 +255,7 @@ def _contains(whole: Side, part: Side) -> bool:
 
 
 def _are_same_by_labels(train: Side, test: Side) -> bool:
-    """A formula of statsmodels is fitted on a matrix of its own, and predicts from her frame."""
+    """A formula of statsmodels is fitted on a matrix of its own, and predicts from the frame."""
     are_frames = hasattr(train.features, "iloc") and hasattr(test.features, "iloc")
     if not are_frames or column_names(train.features) == column_names(test.features):
         return False

@@ -39,9 +39,9 @@ def find_stale_predictions(
     own_uses = [use for use in checked.trace.flow.uses if use.clock > newer.clock and _is_of(newer, use.estimator)]
     is_predicted_anew = evaluation.use is not None and evaluation.use.clock > newer.clock
     if own_uses and is_predicted_anew:
-        return None  # she has tried the new model, and gone back to the earlier one
+        return None  # the user has tried the new model, and gone back to the earlier one
     if own_uses and not first.score.model.is_direct:
-        return None  # we cannot tell what she makes of the new predictions
+        return None  # we cannot tell what the user makes of the new predictions
     rows = len(evaluation.labels)
     features = next((use.features for use in own_uses if length(use.features) == rows), first.use.features)
     own = _predict_like(outputs, newer, first, features)
@@ -144,7 +144,7 @@ def _predict_like(outputs: ModelOutputs, fit: SeenFit, first: SeenEvaluation, fe
     return own[:, -1] if own is not None and own.ndim > first.predictions.ndim else own
 
 
-# -- scores that she may have meant so
+# -- scores that the user may have meant so
 
 
 def find_stray_score(checked: CheckedRun, evaluation: SeenEvaluation) -> ArgumentMistake | None:

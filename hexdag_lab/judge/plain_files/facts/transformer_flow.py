@@ -67,7 +67,7 @@ class TransformerFlow:
         return self._sources[id(table)][1]
 
     def has_columns_of(self, table: Any, part: Any) -> bool:
-        """Return whether a table has at least half of the columns of another. She may drop some, as the first dummy."""
+        """Return whether a table has at least half of the columns of another. The first dummy may be dropped."""
         if length(table) != length(part) or not len(wanted := self._fingerprints(part)):
             return False
         present = np.sort(self._fingerprints(table))
@@ -123,10 +123,10 @@ def _column_as_numbers(column: Array) -> Array:
 
 
 def fitted_afresh(fit: SeenFit, features: Any, labels: Any = None) -> Any:
-    """Return a new transformer with the settings of hers, fitted on some rows. Hers may have been fitted again."""
+    """Return a new transformer with the same settings, fitted on some rows. The original may have been fitted again."""
     from sklearn.base import clone
 
-    fresh = clone(fit.estimator, safe=False)  # her own class is copied
+    fresh = clone(fit.estimator, safe=False)  # a user-defined class is copied
     fresh.fit(*([features] if labels is None else [features, labels]))
     return fresh
 

@@ -22,7 +22,7 @@ from .scoring import Scoring
 CONFIDENCE = 0.95
 NORMAL_QUANTILE = 1.96
 MAX_ROWS = 50_000  #: of more, a sample tells the spread
-PARTS = 50  #: of the jackknife; each is one more call of her metric
+PARTS = 50  #: of the jackknife; each is one more call of the metric
 MIN_FOLDS = 3
 #: Two models err mostly on the same rows. At a correlation of 0.75, their difference has this share of one's margin.
 PAIRED_SHARE = 0.7
@@ -40,7 +40,7 @@ class Uncertainty(NamedTuple):
 
 
 def fold_values(evaluation: SeenEvaluation) -> Array | None:
-    """Return the score of each fold if a score is the mean of a cross-validation, also of her own loop; else None."""
+    """Return the score of each fold if a score is the mean of a cross-validation, also a hand-written one; or None."""
     seen = evaluation.score
     if seen.fold_values is not None:
         return np.array(list(map(seen.call.units.convert, seen.fold_values)))
@@ -82,7 +82,7 @@ def estimate_uncertainty(evaluation: SeenEvaluation, scoring: Scoring, value: fl
 
 
 def noise_against(evaluation: SeenEvaluation, scoring: Scoring, others: Array) -> float | None:
-    """Return the standard error of the difference between her score and that of other predictions."""
+    """Return the standard error of the difference between the file's score and that of other predictions."""
     ours = _jackknife(evaluation, scoring, scoring.predictions)
     theirs = _jackknife(evaluation, scoring, others)
     noise = None if ours is None or theirs is None else noise_of(theirs, ours)
@@ -135,7 +135,7 @@ def _jackknife(evaluation: SeenEvaluation, scoring: Scoring, predictions: Array)
     rows = _sample(evaluation)
     labels = scoring.labels[rows]
     groups = _groups_of(evaluation)
-    with suppress(SchemaError):  # such as missing labels, or weights for exactly her rows
+    with suppress(SchemaError):  # such as missing labels, or weights for exactly the user's rows
         if groups is not None and evaluation.candidate and evaluation.candidate.splitter.arrangement.is_ordered:
             measured = ordered_score(scoring.metric, labels, predictions[rows], groups[rows], scoring.best)
         else:

@@ -10,7 +10,7 @@ import pandas as pd
 from hexdag_lab.judge.plain_files.rows.labels import Array
 from hexdag_lab.judge.plain_files.rows.rows import numbers_of
 
-#: The methods that look at a row and at those above it. Without one of them in her code, no column is searched.
+#: The methods that look at a row and at those above it. Without one of them in the code, no column is searched.
 METHODS = frozenset({"diff", "ewm", "expanding", "pct_change", "rolling"})
 MIN_ROWS = 8
 MIN_VALUES = 5
@@ -21,7 +21,7 @@ MAX_SERIES = 3
 
 
 def has_own_label(frame: pd.DataFrame, name: str, label: int, groupings: Sequence[list[str]]) -> bool:
-    """Return whether a column is such a window, of the whole table or within one of her groupings."""
+    """Return whether a column is such a window, of the whole table or within one of the file's groupings."""
     values = numbers_of(frame[name])
     labels = numbers_of(frame.iloc[:, label])
     if _is_window(values[-MAX_ROWS:], labels[-MAX_ROWS:]):

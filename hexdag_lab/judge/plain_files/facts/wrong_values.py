@@ -148,7 +148,7 @@ def find_other_class(evaluation: SeenEvaluation) -> ArgumentMistake | None:
         return None
     honest = scoring.value_of(output[:, 1])
     is_second = codes_of(evaluation.labels) == 1
-    # For the curve of class 0, she also turns the labels round.
+    # For the curve of class 0, the file also turns the labels round.
     if honest is None or honest <= call.score or agreement(scoring, is_second) < CERTAIN:
         return None
     text = f"{call.metric} gets the probabilities of the other class, and gives {rounded_as_printed(call.score)}"

@@ -1,4 +1,4 @@
-"""Her code as a fix sees it: syntax trees whose parts know their exact place, so that no other byte changes."""
+"""The user's code as a fix sees it: syntax trees whose parts know their exact place, so that no other byte changes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Located = ast.expr | ast.stmt | ast.keyword
 
 
 class CannotFix(Exception):
-    """Her code has a shape for which no fix is sure to be right."""
+    """The user's code has a shape for which no fix is sure to be right."""
 
 
 class SpanEdit(NamedTuple):
@@ -80,7 +80,7 @@ class CodeText:
         return self._offset(node.end_lineno or node.lineno, node.end_col_offset or 0)
 
     def code(self, node: Located) -> str:
-        """Return a node as she has written it."""
+        """Return a node as the user has written it."""
         return self.text[self.start(node) : self.end(node)]
 
     def replace(self, node: Located, text: str) -> SpanEdit:
@@ -151,7 +151,7 @@ class CodeText:
 
 
 class WrittenCall(NamedTuple):
-    """A call in her code."""
+    """A call in the user's code."""
 
     text: CodeText
     node: ast.Call
@@ -201,7 +201,7 @@ def _is_unpacked(argument: ast.expr | ast.keyword) -> bool:
 
 
 class HerCode:
-    """Her file and her modules, which are given by their path from the file's folder."""
+    """The user's file and modules, which are given by their path from the file's folder."""
 
     def __init__(self, file: PlainFile, modules: Mapping[str, str]) -> None:
         self._file = file
@@ -241,7 +241,7 @@ class HerCode:
         return [node for node in nodes if isinstance(node, ast.Name) and node.id == name]
 
     def new_name(self, wanted: str, purpose: object) -> str:
-        """Return a name that her code does not have, and that no fix has taken for another purpose."""
+        """Return a name that the code does not have, and that no fix has taken for another purpose."""
         hers = {word for text in self.texts.values() for word in re.findall(r"(?<![.\w])\w+", ast.unparse(text.tree))}
         names = (wanted if number == 1 else f"{wanted}_{number}" for number in count(1))
         return next(name for name in names if name not in hers and self._new_names.setdefault(name, purpose) == purpose)

@@ -1,6 +1,6 @@
-"""The run in which she votes on the fixes of a checked file. A pull makes an approved one a version of its history.
+"""The run in which the user votes on a checked file's fixes. A pull makes an approved one a version of its history.
 
-Its only node holds the text, and is never computed. So it runs none of her code, and needs no worker.
+Its only node holds the text, and is never computed. So it runs none of the user's code, and needs no worker.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def run_of_file(lab: Lab, code: FileCode) -> Run:
 
 
 def propose_fix(lab: Lab, code: FileCode, fixed: FileCode, summary: FixSummary) -> ProposalHandle:
-    """Put a fix of her code to the vote. The same fix again is the same proposal, until it is turned down."""
+    """Put a fix of the user's code to the vote. The same fix again is the same proposal, until it is turned down."""
     run = run_of_file(lab, code)
     same = _same_fix(run.state, code, fixed)
     if same is not None and (same.terminal or same.fix == summary):
@@ -100,9 +100,9 @@ def _start(lab: Lab, code: FileCode) -> Run:
 
 
 def _record(run: Run, code: FileCode) -> bool:
-    """Make her code the latest version. Return False under a policy that would put it to the vote."""
+    """Make the code the latest version. Return False under a policy that would put it to the vote."""
     for outdated in run.state.open_proposals():
-        if outdated.fix is not None:  # or it would wait in her inbox, and conflict after her vote
+        if outdated.fix is not None:  # or it would wait in the user's inbox, and conflict after the vote
             run.proposal(outdated.id).withdraw(run.state.owner)
     proposal = run.proposed(None, _change_to(run, code), f"as in {code.path.name}", notebook=code.path.name)
     if not proposal.terminal:

@@ -1,4 +1,4 @@
-"""`FixedFile`: her code with some automatic fixes, which has run. `write_fixes` makes that code."""
+"""`FixedFile`: the user's code with some automatic fixes, which has run. `write_fixes` makes that code."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ class TextChange(NamedTuple):
 
 
 class FixedFile(NamedTuple):
-    """Her code with some fixes.
+    """The user's code with some fixes.
 
     Attributes:
         cells: The changed cells by position. A script is the cell 1.
-        modules: The changed modules, by their path from her file's folder.
+        modules: The changed modules, by their path from the file's folder.
         findings: Those that it removes.
-        before: Her score; None if she has none.
+        before: The original score; None if there is none.
         after: The same score of the fixed file; None likewise, or until that has run.
     """
 
@@ -41,7 +41,7 @@ class FixedFile(NamedTuple):
 
 
 def write_fixes(file: PlainFile, modules: Mapping[str, str], hints: Iterable[FixHint]) -> FixedFile | None:
-    """Return her code with each fix that can be written beside those before it; None if there is none."""
+    """Return the user's code with each fix that can be written beside those before it; None if there is none."""
     code = HerCode(file, modules)
     edits: list[SpanEdit] = []
     written = []

@@ -37,7 +37,7 @@ def _write(code: HerCode, metric: WrittenCall, predict: WrittenCall, column: str
     if set(code.mentions(classes, text)) == {target, argument}:
         yield from in_place
         return
-    # Her other metrics still need the classes.
+    # The user's other metrics still need the classes.
     name = code.new_name(_name_like(classes), predict.node)
     start = text.start(predict.node)
     method_end = text.end(predict.method)

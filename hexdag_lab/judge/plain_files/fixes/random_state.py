@@ -12,7 +12,7 @@ from .code import CannotFix, HerCode, SpanEdit, WrittenCall
 
 
 def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
-    """Give each call the seed that she uses elsewhere."""
+    """Give each call the seed that the file uses elsewhere."""
     seed = her_seed(text.text for text in code.texts.values())
     for call in calls:
         yield _with_seed(call, seed)

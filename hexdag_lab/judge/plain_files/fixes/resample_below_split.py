@@ -30,7 +30,7 @@ def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     renamed = {old.id: new for old, new in zip(results, inputs, strict=True) if old.id != new}
     feeding = [block[index] for index in sorted(leading_to(statements, last)) if index > first]
     if renamed and not _can_rename(renamed, resample, statements[first + 1 : last]):
-        # Her lines between the two go on to work on these variables.
+        # The lines between the two go on to work on these variables.
         yield resample.text.replace(resample.node, ", ".join(inputs))
         yield split.text.add_below(split.statement, _resampling(resample, features.id, labels.id))
         return
@@ -39,7 +39,7 @@ def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
         yield text.replace(node, renamed[node.id])
     mentions = {node for name in renamed for node in code.mentions(name, resample.text)}
     if mentions - replaced.keys() - set(results):
-        # She also uses all resampled rows, as for a plot, so that line stays.
+        # The file also uses all resampled rows, as for a plot, so that line stays.
         yield split.text.add_below(split.statement, _resampling(resample, features.id, labels.id))
     else:
         yield from _move(block[: first + 1], resample, split, [features.id, labels.id])

@@ -47,7 +47,7 @@ def _name_first(code: HerCode, first: WrittenCall, creation: ast.Call) -> tuple[
 
 
 def _check_reach(first: WrittenCall, call: WrittenCall, name: str) -> None:
-    """A variable of one function means nothing in another, unless she already uses it there."""
+    """A variable of one function means nothing in another, unless the file already uses it there."""
     is_known = first.scope in (call.scope, "") or call.text.code(call.method.value) == name
     if not is_known:
         raise CannotFix

@@ -1,4 +1,4 @@
-"""The process of the first run: it runs her file, checks it, and drafts the plan of a study if the file fits one."""
+"""The process of the first run: it runs the file, checks it, and drafts the plan of a study if the file fits one."""
 
 from __future__ import annotations
 
@@ -49,9 +49,9 @@ def run_first(
 ) -> None:
     """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
 
-    `describe` gets the run and the names of her modules, for a comparison. Its result is sent before the errors.
-    A file that scores a language model sends only the first two. It gets the recorded `answers` to its requests.
-    Raises `FailedCell` if the file fails."""
+    `describe` gets the run and the names of the user's modules, for a comparison. Its result is sent before the errors.
+    A file that scores a language model sends only the first two. It gets the recorded `answers` to its requests. Raises
+    `FailedCell` if the file fails."""
     path = copy.twin(request.path)
     names: Names = {} if is_notebook(path) else {"__file__": path}
     sys.argv[:] = [path, *request.args]
@@ -90,7 +90,7 @@ def run_first(
         result = run_checks(checked)._replace(failure=_failure_above_score(run, choice))
         inputs = watch.inputs_of(run, modules)._replace(has_saved_output=checked.has_read_saved_output)
         send(result._replace(inputs=inputs, calls=calls, seconds=seconds))
-        # It has her data, which the parent would hold for nothing if no further run can follow.
+        # It has the user's data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
         send(describe(checked, list(modules)))
         # This takes a fit, for which neither the first answer nor a further run waits.
@@ -101,7 +101,7 @@ def run_first(
     except (Refused, FailedCell) as error:
         if isinstance(error, FailedCell) and not _stops_only_below_score(run, choice):
             raise
-        named = choice.scores_named(request.cell, request.metric)  # raises if she has named a score that does not exist
+        named = choice.scores_named(request.cell, request.metric)  # raises if the named score does not exist
         send_checks(CheckedRun(run, choice, None, paths, named))
         raise
     scoring = chosen.seen.moment.statement
@@ -195,7 +195,7 @@ def run_checks(checked: CheckedRun) -> CheckOutcome:
     for name, check in CHECKS.items():
         try:
             outcomes = list(check(checked))
-        except Exception as error:  # her values can be anything
+        except Exception as error:  # the user's values can be anything
             outcomes = [not_run(name, f"The check {name} has crashed: {error_text(error)}")]
         for item in outcomes:
             if isinstance(item, FixHint):

@@ -72,7 +72,7 @@ class PlannedFile(AbstractContextManager["PlannedFile"]):
         self._stack = ExitStack()
 
     def predicted_folds(self, report: Reporter | None) -> PredictedFolds:
-        """Wait for what her code predicts on the folds. Raises `Refused` if it does not run on them."""
+        """Wait for what the code predicts on the folds. Raises `Refused` if it does not run on them."""
         if self._folds is None:  # else a comparison has asked before the study
             try:
                 self._folds = _receive(self.process, "Preparing the folds", report)
@@ -149,7 +149,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """Those of its run, and those of the later runs with hidden labels, unless a comment of hers silences them."""
+        """Those of its run, and those of the later runs with hidden labels, unless a comment silences them."""
         return self._as_shown(self._findings_of_file())
 
     @property
@@ -160,7 +160,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
 
     @property
     def ignored(self) -> int:
-        """The number of findings that her comments silence."""
+        """The number of findings that the user's comments silence."""
         return len({(finding.check, finding.file, finding.cell, finding.line) for finding in self._silenced})
 
     @property
@@ -171,7 +171,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         return self._as_shown(dict.fromkeys(hint.finding for hint in self._measurements.hints_for(self.findings)))
 
     def fix(self, findings: Iterable[Finding] | None = None) -> FixedFile | None:
-        """Return her code with the automatic fixes of some findings, by default of all; None if none works.
+        """Return the user's code with the automatic fixes of some findings, by default of all; None if none works.
 
         The fixed file runs first. Raises `Refused` if there is an `obstacle`."""
         if self._measurements is None:
@@ -192,11 +192,11 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
 
     @property
     def obstacle(self) -> str:
-        """Why its fixes and measurements may not run until she agrees; empty if they may."""
+        """Why its fixes and measurements may not run until the user agrees; empty if they may."""
         return "" if self.reruns is None else self.reruns.obstacle
 
     def allow_unconfined(self) -> None:
-        """Note that she agrees to further runs without the sandbox that this machine lacks."""
+        """Note that the user agrees to further runs without the sandbox that this machine lacks."""
         if self.reruns is not None:
             self.reruns.allow_unconfined()
 
@@ -245,7 +245,7 @@ def check_file(
 
     Args:
         request: The file.
-        sandbox: That of the later runs; None if she needs none.
+        sandbox: That of the later runs; None if none is needed.
         in_place: Whether it runs in the project itself.
         report: Gets the progress, in place of a bar.
         on_result: Gets what the run alone shows, at once.
@@ -409,7 +409,7 @@ def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox 
 
 
 def _without_explained_number(plan: FilePlan, findings: Iterable[Finding]) -> FilePlan:
-    """A mistake in her formula is why the study's scorer gets another number, so only that mistake is told."""
+    """A mistake in the user's formula is why the study's scorer gets another number, so only that mistake is told."""
     if plan.study_value is None:
         return plan
     mistakes = (finding for finding in findings if (finding.check, finding.effect) == ("metric_arguments", "leak"))
@@ -422,7 +422,7 @@ def _without_explained_number(plan: FilePlan, findings: Iterable[Finding]) -> Fi
 def _plan_study(
     stack: ExitStack, request: FileRequest, drafts: list[PlanDraft], report: Reporter | None
 ) -> PlannedFile | Refused:
-    """`drafts` is emptied, so that only the new process has her table."""
+    """`drafts` is emptied, so that only the new process has the user's table."""
     from .folds.preparation import prepare
 
     program = drafts[0].program
@@ -436,7 +436,7 @@ def _plan_study(
 
 
 def _do_without_study(checked: CheckedFile) -> None:
-    """To hide the labels is a further run, and she has not agreed to one without a sandbox."""
+    """To hide the labels is a further run, and the user has not agreed to one without a sandbox."""
     reason = f"there is no sandbox: {obstacle().partition(';')[0]}"
     skipped = not_run(
         "hidden_labels",

@@ -1,4 +1,4 @@
-"""The process of a further run: it runs a variant of her file in the sandbox, on the recorded reads, and checks it."""
+"""The process of a further run: it runs a variant of the file in the sandbox, on the recorded reads, and checks it."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ from .first_process import run_checks
 
 
 def run_again(send: Sender, isolation: Isolation, recorded: RecordedRun, variant: Variant) -> None:
-    """Send the `CheckOutcome` of a variant. Raises `Refused` if it fails where her file does not."""
+    """Send the `CheckOutcome` of a variant. Raises `Refused` if it fails where the original file does not."""
     run = VariantRun(recorded, variant, prepare_process((), recorded.request.directory))
     run.run_in(isolation)
     choice = ScoreChoice(run, run.modules)
@@ -79,7 +79,7 @@ def _compare_classes(score: SeenScore, recorded: RecordedRun) -> Iterator[Findin
 
 
 class VariantRun(PlainRun):
-    """A run without shell lines, trackers, or plots that nothing needs. `root` has the twins of her folders."""
+    """A run without shell lines, trackers, or plots that nothing needs. `root` has the twins of the user's folders."""
 
     def __init__(self, recorded: RecordedRun, variant: Variant, root: str) -> None:
         request = recorded.request
@@ -119,7 +119,7 @@ class VariantRun(PlainRun):
         return None
 
     def imported_modules(self) -> dict[str, OwnModule]:
-        """Return those of her modules that it has imported, by name."""
+        """Return the user's modules that it has imported, by name."""
         return {name: module for name, module in self.modules.items() if name in sys.modules}
 
     def _rows_to_fit(self, site: CallSite) -> RowNumbers | None:
@@ -127,7 +127,7 @@ class VariantRun(PlainRun):
         return self._variant.fitted_on.get(self.file.locate_code(site.file, site.line, paths))
 
     def run_in(self, isolation: Isolation) -> None:
-        """Run the statements. Raises `Refused` if one fails that has worked for her, unless the sandbox is why."""
+        """Run the statements. Raises `Refused` if one fails that worked in the first run, unless the sandbox is why."""
         self._enter()
         needed = self._needed_statements()
         leniency = Leniency()
@@ -202,7 +202,7 @@ class VariantRun(PlainRun):
         return not any(may_have_lost_score(self, later) for later in range(index, len(self.statements)))
 
     def her_score(self) -> SeenScore | None:
-        """Return the score that her report is about. Raises `Refused` if this run has lost scores."""
+        """Return the score that the report is about. Raises `Refused` if this run has lost scores."""
         main = self._recorded.main
         if main is None:
             return None
@@ -222,7 +222,7 @@ class VariantRun(PlainRun):
 
 
 class ReplayingRecorder(Recorder):
-    """Answers her readers with what they have returned in the first run.
+    """Answers the user's readers with what they have returned in the first run.
 
     Attributes:
         other_files: The names of the files that have another content than in that run, and so are read again.
@@ -301,7 +301,7 @@ def _fitting_only(method: Any, rows: RowNumbers) -> AnyFunction:
 
 
 def _answered_by(call: OwnerCall, answer: Callable[[], Any]) -> OwnerCall:
-    """Return a call that looks like hers to the recorder."""
+    """Return a call that looks like the original to the recorder."""
 
     @wraps(call.function, updated=())
     def stand_in(*_args: Any, **_keywords: Any) -> Any:
@@ -312,7 +312,7 @@ def _answered_by(call: OwnerCall, answer: Callable[[], Any]) -> OwnerCall:
 
 
 def _with_texts(modules: Mapping[str, OwnModule], texts: Mapping[str, str], package: str) -> dict[str, OwnModule]:
-    """An earlier version may import modules that she no longer has."""
+    """An earlier version may import modules that no longer exist."""
     names = {module.path: name for name, module in modules.items()}
     changed = dict(modules)
     for path, text in texts.items():

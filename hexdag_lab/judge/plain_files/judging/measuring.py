@@ -19,7 +19,7 @@ from hexdag_lab.judge.plain_files.fixes.fixed_file import FixedFile, write_fixes
 
 from .reruns import Reruns
 
-MAX_PARALLEL_RUNS = 2  #: each has her data in memory
+MAX_PARALLEL_RUNS = 2  #: each has the user's data in memory
 #: A transformer that has seen other rows moves a few predictions either way. Less than this is no leak, but chance.
 MIN_STANDARD_ERRORS = 1.0
 MIN_SHARE_WITHOUT_INTERVAL = 0.05
@@ -113,13 +113,13 @@ class Measurements:
             try:
                 self._runs[key] = self._reruns.run(variant)
             except Refused as refused:
-                if refused.rule == "sandbox":  # she may yet agree
+                if refused.rule == "sandbox":  # the user may yet agree
                     return refused
                 self._runs[key] = refused
         return self._runs[key]
 
     def fix(self, hints: Sequence[FixHint]) -> FixedFile | None:
-        """Return her file with as many of some fixes as work. Raises `Refused` if it may not run."""
+        """Return the user's file with as many of some fixes as work. Raises `Refused` if it may not run."""
         fixed = self._verify(hints)
         if fixed is None and len(hints) > 1:
             working: list[FixHint] = []

@@ -25,19 +25,19 @@ MAX_ALLOWED_FILES = 200  #: of more, such as images, their folders are allowed i
 
 
 class Reruns:
-    """The further runs of one file. `sandbox` is what she allows its code; None if she needs none."""
+    """The further runs of one file. `sandbox` is what the user allows its code; None if none is needed."""
 
     def __init__(self, recorded: RecordedRun, sandbox: Sandbox | None) -> None:
         self.recorded = recorded
         self._may_go_unconfined = sandbox is None
         self._running: set[CellProcess] = set()
         allowed = seen_from(recorded.request.directory, sandbox) or Sandbox()
-        # Whatever she allows experiments, these runs are of her whole file, which may upload its results.
+        # Whatever the user allows experiments, these runs are of the whole file, which may upload its results.
         self._sandbox = replace(allowed, read=(*allowed.read, *readable_inputs(recorded.inputs)), network=False)
 
     @property
     def obstacle(self) -> str:
-        """Why nothing may run until she agrees; empty if it may."""
+        """Why nothing may run until the user agrees; empty if it may."""
         return "" if self._may_go_unconfined else obstacle().partition(";")[0]  # its advice is for studies
 
     @property
@@ -46,7 +46,7 @@ class Reruns:
         return not obstacle()
 
     def allow_unconfined(self) -> None:
-        """Note her yes. Then only Python's own calls are kept from her files and the network."""
+        """Note the user's consent. Then only Python's own calls are kept from the real files and the network."""
         self._may_go_unconfined = True
 
     def run(self, variant: Variant) -> CheckOutcome:
@@ -94,7 +94,7 @@ class Reruns:
 
 
 def readable_inputs(inputs: Sequence[str]) -> list[str]:
-    """Not every way to read a file can be recorded, so what her own run has opened stays readable."""
+    """Not every way to read a file can be recorded, so what the first run has opened stays readable."""
     paths = [path for path in inputs if "\n" not in path and Path(path).is_file()]
     if len(paths) <= MAX_ALLOWED_FILES:
         return paths

@@ -1,4 +1,4 @@
-"""`VersionJudge`: records her present code as a version, and gives it a verdict against its base."""
+"""`VersionJudge`: records the user's present code as a version, and gives it a verdict against its base."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _STORE_ERRORS = (HexdagError, OSError)
 
 
 class JudgedVersion(NamedTuple):
-    """Her present code, with what its check has found.
+    """The present code, with what its check has found.
 
     Attributes:
         history: None if the lab cannot keep it.
@@ -82,7 +82,7 @@ class VersionJudge:
     Args:
         request: The file.
         lab: Keeps its history. A store's address, or None for the default one, is opened without workers.
-        base: What she has named; None for the latest accepted version with the same evaluation.
+        base: What the user has named; None for the latest accepted version with the same evaluation.
         finds_errors: Whether this check works out where the model is wrong.
         cost: The dollars that its base may spend on language models; None for one pass of the file.
 
@@ -173,7 +173,7 @@ class VersionJudge:
             return None
         if result.key not in (self._key(None), self._key(result.score)):
             return None
-        if not is_same_version(version.code, self._code):  # she has edited below the cell that asks
+        if not is_same_version(version.code, self._code):  # the user has edited below the cell that asks
             return None
         if Disk(Site(socket.gethostname())).change(result.sources) != "":
             return None
@@ -321,7 +321,7 @@ class VersionJudge:
             self._do_without_history(error)
 
     def _do_without_history(self, error: Exception) -> None:
-        """Her report matters more than its record, as in a folder that she cannot write."""
+        """The report matters more than its record, as in a folder that the user cannot write."""
         text = f"This check is not kept in the file's history: {error}"
         self._remarks.append(remark("history", text, "work in a folder that you can write, or name another store"))
 

@@ -203,7 +203,7 @@ class Report:
         return [finding for finding in self.checked.fixable if place_of(finding) in places]
 
     def _open_lab(self) -> Lab:
-        # A process has one lab for a store, so one without workers would also serve her later studies and graphs.
+        # A process has one lab for a store, so one without workers would also serve later studies and graphs.
         return Lab() if self._lab is None else self._lab
 
     # -- for screens
@@ -237,7 +237,7 @@ class Report:
 
     @property
     def code(self) -> FileCode:
-        """Her present code.
+        """The present code.
 
         :meta private:"""
         if self._judged is not None:
@@ -275,7 +275,7 @@ class Report:
 
     @cached_property
     def cells(self) -> MarkedCells:
-        """Her cells in waves, with their findings and changes.
+        """The cells in waves, with their findings and changes.
 
         :meta private:"""
         file = self.request.file
@@ -284,7 +284,7 @@ class Report:
 
     @property
     def obstacle(self) -> str:
-        """Why its base and its fixes may not run until she agrees; empty if they may.
+        """Why its base and its fixes may not run until the user agrees; empty if they may.
 
         :meta private:"""
         return "" if isinstance(self._checked, RunAgain) else self._checked.obstacle

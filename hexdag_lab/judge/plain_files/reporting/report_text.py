@@ -43,9 +43,9 @@ class ReportText(NamedTuple):
     Attributes:
         score: None if the file scores nothing.
         findings: The worst first.
-        remarks: Those of them that have passed, and still have something to say about her code.
+        remarks: Those of them that have passed, and still have something to say about the code.
         fixable: Those that have an automatic fix.
-        silenced: The number of findings that a comment in her code has silenced.
+        silenced: The number of findings that a comment in the code has silenced.
         edit: The verdict against its base; None without one.
         new_rows: Says that the test rows are others than at an earlier check; mostly empty.
         is_unchanged: Whether it repeats the last check, without a run.
@@ -314,7 +314,7 @@ class ReportText(NamedTuple):
         return [line for line in lines if line]
 
     def to_markdown(self, how_to_fix: str, history: str = "") -> str:
-        """Return all of it. Her names and values are shown as text."""
+        """Return all of it. The user's names and values are shown as text."""
         items = []
         for finding in self.problems:
             items.append(f"- {with_code(spell_problem(finding, 'terminal'))}")

@@ -22,7 +22,7 @@ class RunProgress:
 
     Attributes:
         step: What runs now, while the file is checked or a study is being opened; else empty.
-        cells: Her cells, from the start of the run.
+        cells: The cells, from the start of the run.
         running_cell: The position of the one that runs now; 0 before the first, and None if none runs.
         first_findings: The problems that the run alone has shown.
         first_answer: Those with the scores, in a check. It outlasts an interrupt.

@@ -1,4 +1,4 @@
-"""The report with which `improve` begins. If she has edited the file, it has the verdict on that edit."""
+"""The report with which `improve` begins. If the user has edited the file, it has the verdict on that edit."""
 
 from __future__ import annotations
 

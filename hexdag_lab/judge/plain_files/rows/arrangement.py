@@ -20,7 +20,7 @@ ID_NAME = re.compile(r"(^|_)(id|ID|Id)$|[a-z](Id|ID)$|(?i:^(patient|subject|cust
 
 
 class Fold(NamedTuple):
-    """The rows that a model is fitted on, those that it is scored on, and those that her code validates it on."""
+    """The rows that a model is fitted on, those that it is scored on, and those that the code validates it on."""
 
     train: RowNumbers
     scored: RowNumbers
@@ -138,7 +138,7 @@ def find_groups(tables: Iterable[Any], holdout: Fold) -> InGroups | None:
 def keep_rare_rows(fold: Fold, tables: Iterable[Any], labels: Array, arrangement: Arrangement) -> Fold:
     """Move the scored rows whose label or category no training row has to the training side.
 
-    Her encoders and her model work on her own split, and may fail on a value that they have never seen."""
+    The user's encoders and model work on the original split, and may fail on a value that they have never seen."""
     if arrangement.is_ordered:  # it would train on the future
         return fold
     is_rare = _has_unseen_value(fold, tables, labels)

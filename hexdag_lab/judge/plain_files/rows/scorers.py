@@ -1,4 +1,4 @@
-"""`Scorer`: her metric as a function of labels and predictions, with a direction. No experiment can change it."""
+"""`Scorer`: a metric as a function of labels and predictions, with a direction. No experiment can change it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ MAX_PREDICTION_COLUMNS = 200
 
 
 class Scorer(Protocol):
-    """A metric in her units."""
+    """A metric in the file's units."""
 
     @property
     def name(self) -> str:
@@ -95,7 +95,7 @@ _AREAS: dict[str, Callable[..., float]] = {
 
 
 class OwnCall(NamedTuple):
-    """A call of her function that may be a metric: its arguments by position or name, and the keys of two arrays."""
+    """A call of a function that may be a metric: its arguments by position or name, and the keys of two arrays."""
 
     function: Any
     arguments: dict[int | str, Any]
@@ -124,7 +124,7 @@ class OwnCall(NamedTuple):
 
 
 class OwnScorer(NamedTuple):
-    """Her own function, pickled with the code that it needs. The call has one row of each array, for their types."""
+    """A custom function, pickled with the code that it needs. The call has one row of each array, for their types."""
 
     name: str
     best: Direction
@@ -152,7 +152,7 @@ class OwnScorer(NamedTuple):
 
 
 def freeze_function(call: OwnCall, modules: Iterable[str]) -> bytes:
-    """Pickle a call of her function with the code of her `modules`, and without its rows."""
+    """Pickle a call of a custom function with the code of the `modules`, and without its rows."""
     samples = {key: call.arguments[key][:1] for key in call.keys}
     with ExitStack() as stack:
         for name in modules:
@@ -163,7 +163,7 @@ def freeze_function(call: OwnCall, modules: Iterable[str]) -> bytes:
 
 
 def with_direction(scorer: OwnScorer, labels: Array, predictions: Array, value: float) -> OwnScorer:
-    """Return her function with the direction in which perfect predictions lie. Raises `Refused`."""
+    """Return a custom function with the direction in which perfect predictions lie. Raises `Refused`."""
     metric = scorer.load()
     again = _try(metric, labels, predictions)
     if again is None or not np.isclose(again, value) or _try(metric, labels[1:], predictions[1:]) is None:
@@ -190,7 +190,7 @@ def _perfect_predictions(labels: Array, predictions: Array) -> Array:
 
 
 def _try(metric: MetricFunction, labels: Array, predictions: Array) -> float | None:
-    with suppress(Exception), warnings.catch_warnings():  # her function
+    with suppress(Exception), warnings.catch_warnings():  # the user's function
         warnings.simplefilter("ignore")
         value = metric(labels, predictions)
         return value if isfinite(value) else None

@@ -1,4 +1,4 @@
-"""Frames, arrays and lists as tables: finds them in her values, and reads, writes and hashes their rows and columns."""
+"""Frames, arrays and lists as tables: finds them in values, and reads, writes and hashes their rows and columns."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def has_opaque_rows(value: Any, rows: int, depth: int = MAX_DEPTH) -> bool:
 
 
 def tables_in(value: Any, path: ValuePath = ()) -> Iterator[tuple[ValuePath, Any]]:
-    """Yield the tables in a value, also inside containers and her own objects, each with the keys that lead to it."""
+    """Yield the tables in a value, also inside containers and custom objects, each with the keys that lead to it."""
     if is_table(value):
         yield path, value
     elif len(path) < MAX_DEPTH:
@@ -125,7 +125,7 @@ def with_member(value: Any, path: ValuePath, member: Any) -> Any:
 
 
 def keep(table: Any) -> Any:
-    """Return a table that keeps its columns whatever her code drops from it later, without copying much."""
+    """Return a table that keeps its columns whatever the user's code drops from it later, without copying much."""
     if isinstance(table, pd.DataFrame):
         return table.copy(deep=False)
     is_narrow = isinstance(table, list | pd.Series) or (isinstance(table, np.ndarray) and table.size == len(table))
@@ -199,7 +199,7 @@ def selected_rows(source: Any, key: Any) -> tuple[Any, RowNumbers] | None:
     if isinstance(table, pd.DataFrame | pd.Series):
         numbers = pd.Series(numbers, index=table.index)
         numbers = getattr(numbers, indexer) if indexer else numbers
-    with suppress(Exception):  # her own subscript says what is wrong with the key
+    with suppress(Exception):  # the user's own subscript says what is wrong with the key
         rows = np.asarray(numbers[rows_key])
         if rows.ndim == 1 and 0 < len(rows) < length(table):
             return table, rows

@@ -22,7 +22,7 @@ TIME_NAME = re.compile(
 _DATE = re.compile(r"\d{4}-\d\d|\d{1,4}[-/.]\d\d?[-/.]\d{1,4}")
 #: Zones that pandas does not parse, as in "12:00 CEST" and "12:00+02:00[Europe/Oslo]". It does know GMT.
 _ZONE_NAME = r" (?!GMT)[A-Z]{2,3}T$|\[[\w/+-]+\]$"
-MIN_TRAIN_SHARE = 0.35  #: of her training rows, which each fold trains on
+MIN_TRAIN_SHARE = 0.35  #: of the training rows, which each fold trains on
 MAX_CLASSES = 20  #: labels with more different values are amounts
 MIN_SEASON_STEPS = 24  #: of a series in which a season is looked for
 MIN_SEASON_CYCLES = 1.5  #: in that series. A slower wave looks like a trend
@@ -114,7 +114,7 @@ class InTime(Arrangement):
     def beginnings(self, holdout: Fold, labels: Array, *, has_lags: bool = False) -> list[Fold]:
         """Return the first half. Tomorrow's lag shows only at the last row, so classes get several such ends.
 
-        So do amounts if changed code has her lags at hand, since a tree may put one false value into the same leaf."""
+        So do amounts if changed code has the lags at hand, since a tree may put one false value into the same leaf."""
         has_classes = codes_of(labels).max() < MAX_CLASSES
         shares = [0.5]
         if has_classes:
@@ -219,13 +219,13 @@ def find_time(tables: Iterable[Any], holdout: Fold, keys: Iterable[Array] = ()) 
     is_sorted = (np.diff(times) >= 0).all()
     if is_sorted and len(np.unique(times)) < BLOCKS:
         return InTime(np.arange(len(times)))
-    # Her slice may end within a day. Each period is cut in two, so that its test rows come after its training rows.
+    # A slice may end within a day. Each period is cut in two, so that its test rows come after its training rows.
     is_scored = np.isin(np.arange(len(times)), holdout.scored)
     return InTime(2 * codes_of(times) + is_scored)
 
 
 def by_position(tables: Iterable[Any], holdout: Fold, rows: int) -> InTime:
-    """Return the order of rows that she splits by their position. A column of times adds which rows share a period."""
+    """Return the order of rows that are split by their position. A column of times adds which rows share a period."""
     return find_time(tables, holdout) or InTime(np.arange(rows))
 
 

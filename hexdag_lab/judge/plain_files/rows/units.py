@@ -39,8 +39,8 @@ class Units(NamedTuple):
 
 
 def names_metric(start: str, label: str) -> bool:
-    """Return whether a user means a score. She may name a root by the metric that her file calls."""
-    start = start.partition(":")[0]  # the rest names a turn of her loop
+    """Return whether a user means a score. A root may be named by the metric that the file calls."""
+    start = start.partition(":")[0]  # the rest names a turn of the user's loop
     return label.startswith((start, f"root_{start}"))
 
 

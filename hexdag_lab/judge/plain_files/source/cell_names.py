@@ -21,7 +21,7 @@ def prompts_of(path: Path, texts: Mapping[int, str], *, runs_here: bool = False)
     if not is_notebook(path.name):
         return ()
     saved = {number: cell.get("execution_count") for number, cell in enumerate(cells_of(path), 1)}
-    # The file is behind the screen if she has run cells since she saved it.
+    # The file is behind the screen if the user has run cells since saving it.
     latest = latest_runs() if runs_here else {}
     counts = {number: latest.get(text.strip(), saved.get(number)) for number, text in texts.items()}
     return tuple((number, count) for number, count in counts.items() if type(count) is int)

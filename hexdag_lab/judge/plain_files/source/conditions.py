@@ -1,4 +1,4 @@
-"""What the result of her code depends on, apart from that code and the files that it reads."""
+"""What the result of the user's code depends on, apart from that code and the files that it reads."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ def changed_cells(old: FileCode, new: FileCode) -> tuple[int, ...]:
 
 
 def _statements(code: FileCode) -> list[tuple[int, bytes]]:
-    """Return the cell and the key of each of her statements."""
+    """Return the cell and the key of each of the user's statements."""
     if is_notebook(code.path.name):
         return [(cell, key) for cell, keys in keys_by_cell(code.cells).items() for key in keys]
     try:

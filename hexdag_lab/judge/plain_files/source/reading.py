@@ -1,4 +1,4 @@
-"""Reads the file that its owner names, or the notebook that is running, and checks what she says about it."""
+"""Reads the file that its owner names, or the notebook that is running, and checks what is said about it."""
 
 from __future__ import annotations
 

@@ -19,11 +19,11 @@ class FileRequest(NamedTuple):
 
     Attributes:
         args: A script's arguments.
-        may_change: The files that may change, as in `FilePlan.files`. The file's own name stands for its cells.
-            None if she has named none.
+        may_change: The files that may change, as in `FilePlan.files`. The file's own name stands for its cells. None if
+            none were named.
         allow_columns: The columns that are not hidden although they tell the label.
-        hide_columns: The columns that she will not know when she predicts.
-        answers: What she has said earlier of other columns: whether she knows each. It may be gone, or in use, now.
+        hide_columns: The columns that the user will not know at prediction time.
+        answers: What the user has said earlier of other columns: whether each is known. It may be gone, or in use, now.
         package: The dotted name that the folder of a script has as a package; else empty.
     """
 
@@ -46,7 +46,7 @@ class FileRequest(NamedTuple):
         return self.package if self.package and has_relative_import(file.text()) else ""
 
     def knows(self, column: str) -> bool | None:
-        """Return whether she knows a column when she predicts; None if she has not said."""
+        """Return whether the user knows a column at prediction time; None if nobody has said."""
         if column in self.allow_columns or column in self.hide_columns:
             return column in self.allow_columns
         return dict(self.answers).get(column)
@@ -69,7 +69,7 @@ def with_options(
     if may_change is None:
         return request
     paths = {_changeable_path(Path(request.path), name) for name in _texts("may_change", may_change)}
-    if request.cells is not None:  # she has named them too
+    if request.cells is not None:  # the user has named them too
         paths.add(request.file.name)
     if not paths:
         raise ValueError(f"may_change names no file; name {request.file.name} or one of its modules, or leave it out")

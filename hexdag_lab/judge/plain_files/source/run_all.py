@@ -24,7 +24,7 @@ def digest_of(*values: object) -> str:
 
 
 def options_digest(request: FileRequest) -> str:
-    """Return a digest of a script's arguments, and of the files and columns that she has named; "" without any."""
+    """Return a digest of a script's arguments, and of the files and columns that were named; "" without any."""
     options = (request.args, request.may_change, request.allow_columns, *request.hide_columns)
     return digest_of(*options) if any(options) else ""
 
@@ -47,7 +47,7 @@ def is_edited_since(study: Study, request: FileRequest) -> bool:
     """Return whether a file is known to differ from the one on which a study began."""
     if study.plan is None or not study.plan.request.code_digest:
         return False
-    # A cell reads the cells above it. The command has read them all, perhaps before she added our call.
+    # A cell reads the cells above it. The command has read them all, perhaps before the user added our call.
     whole = PlainFile(request.file.name, read_cells(Path(request.path)))
     hers = {number: text for number, text in whole.texts.items() if not _OWN_CALL.search(text)}
     readings = (request.file, whole, PlainFile(whole.name, hers))

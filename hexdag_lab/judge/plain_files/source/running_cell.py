@@ -22,7 +22,7 @@ from hexdag_lab.lab.notebook.follower import notebook_name
 from hexdag_lab.lab.pull.notebook_json import cells_of
 
 SAVED_WITHIN = 2.0  #: seconds; our extension saves an edited notebook when this cell is run
-RUN_ALL_PATIENCE = 3  #: times as long, if a saved cell has surely been edited; her cells compete with the save
+RUN_ALL_PATIENCE = 3  #: times as long, if a saved cell has surely been edited; the user's cells compete with the save
 MIN_RUN_ALL_SIMILARITY = 0.5  #: between the cells that have just run and the saved ones above this cell
 _OUR_CALL = re.compile(r"\b(check|improve)\(")
 _COMMENTED_MAGIC = re.compile(r"^# ?(?=[%!])")  #: as jupytext saves it
@@ -111,7 +111,7 @@ def wait_until_saved(cell: RunningCell) -> str:
     if not cell.id:  # no editor has sent it
         return ""
     history = _history()
-    # An earlier call is most often this cell before she changed its arguments, which no save will bring back.
+    # An earlier call is most often this cell before the user changed its arguments, which no save will bring back.
     earlier = [text for text in history[-2:-1] if not _OUR_CALL.search(text)]
     latest = {*earlier, *history[-1:]}
     give_up = time.monotonic() + SAVED_WITHIN
@@ -123,7 +123,7 @@ def wait_until_saved(cell: RunningCell) -> str:
 
 
 def _wait_for_run_all(cell: RunningCell, history: list[str]) -> str:
-    """*Run all* can get here before the save that it has started, and her edit may be in any cell above."""
+    """*Run all* can get here before the save that it has started, and the user's edit may be in any cell above."""
     since_last_call = list(takewhile(lambda text: not _OUR_CALL.search(text), reversed(history)))[::-1]
     began = time.monotonic()
     while (path := _saved_file(cell)) is not None and is_notebook(path.name):
@@ -133,7 +133,7 @@ def _wait_for_run_all(cell: RunningCell, history: list[str]) -> str:
         is_run_all = SequenceMatcher(None, ran, saved, autojunk=False).ratio() >= MIN_RUN_ALL_SIMILARITY
         if ran == saved or not is_run_all:
             break
-        # She may also have run her cells by hand, and one of them twice. Then nothing is missing.
+        # The user may also have run the cells by hand, and one of them twice. Then nothing is missing.
         is_edited = bool(set(ran) - set(saved)) and bool(set(saved) - set(since_last_call))
         patience = RUN_ALL_PATIENCE * SAVED_WITHIN if is_edited else SAVED_WITHIN
         if time.monotonic() - began >= patience:

@@ -1,4 +1,4 @@
-"""Puts the process of an attempt where her code expects to be, and says which seed it gets."""
+"""Puts the process of an attempt where the user's code expects to be, and says which seed it gets."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from hexdag_lab.judge.plain_files.running.confinement.isolation import isolate, 
 
 
 def enter_attempt(sandbox: Sandbox | None, confined: Confined, code: str) -> None:
-    """Let her code write in the attempt's stand-in for her folders. `sandbox` is the one that she has asked for."""
+    """Let user code write in the attempt's stand-in for its folders. `sandbox` is the one that was asked for."""
     if confined.sandbox is not None:
         use_stand_in(str(Path.cwd()).removesuffix(confined.directory), confined.sandbox, confined.directory)
     elif sandbox is not None:  # this machine has none

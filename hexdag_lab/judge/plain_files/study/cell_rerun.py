@@ -48,7 +48,7 @@ def compare_with_last_call(lab: Lab, request: FileRequest, options: StudyOptions
 
 
 def _runs_of_present_version(lab: Lab, request: FileRequest) -> tuple[str, ...] | None:
-    """Return the runs that have studied or proposed her present code; None if it is the first code, and has none."""
+    """Return the runs that have studied or proposed the present code; None if it is the first code, and has none."""
     with suppress(HexdagError, OSError):  # a search needs no history
         history = open_history(lab, request.path)
         latest = history[-1].code if history else None

@@ -39,7 +39,7 @@ class ChangeRuns(NamedTuple):
         code: The text of all its cells and modules that may change.
         predictions: What it predicts with the labels hidden.
         again: What `FileExperiment.predict_again` returns: the same with other hidden labels, and so on.
-        whole: What `FileExperiment.run_whole` returns: the file as she will run it.
+        whole: What `FileExperiment.run_whole` returns: the file as the user will run it.
         known: What was known before the study.
     """
 
@@ -168,7 +168,7 @@ def _describe_failure(failure: Result) -> Finding:
 
 
 def dropped_arguments(runs: ChangeRuns) -> Iterator[Finding]:
-    """Has the scored model lost any of her arguments?"""
+    """Has the scored model lost any of the user's arguments?"""
     dropped = runs.whole.get("dropped", ())[:MAX_ARGUMENTS]
     required = [str(text)[:MAX_ARGUMENT_LENGTH] for text, is_requirement in dropped if is_requirement]
     settings = [str(text)[:MAX_ARGUMENT_LENGTH] for text, is_requirement in dropped if not is_requirement]
@@ -199,7 +199,7 @@ def holds_without_duplicates(runs: ChangeRuns) -> bool:
     known = runs.known
     if not known.duplicates:
         return False
-    with suppress(Exception):  # her metric may fail on the rest, such as one class or no row
+    with suppress(Exception):  # the user's metric may fail on the rest, such as one class or no row
         gain_on_unseen = runs.gain_between(known.predictions, runs.predictions, without=known.duplicates)
         return bool(gain_on_unseen >= runs.gain / 2 > 0)
     return False

@@ -73,11 +73,11 @@ class DriverScreen:
         """Learn of the file's run, before it has a study."""
 
     def ask_to_go_unconfined(self, refused: Refused) -> None:
-        """Raise `Refused`, unless she agrees to experiments without the sandbox that this machine lacks."""
+        """Raise `Refused`, unless the user agrees to experiments without the sandbox that this machine lacks."""
         raise refused
 
     def note(self, text: str) -> None:
-        """Tell her something about this call."""
+        """Tell the user something about this call."""
         print(safe_line(text))
 
 
@@ -105,7 +105,7 @@ class Driver:
     def _record(
         self, lab: Lab, request: FileRequest, run_id: str = "", plan: FilePlan | None = None
     ) -> HoldoutUses | None:
-        """Make her code a version. A new study gives it its score, and gets the uses of its test rows."""
+        """Make the code a version. A new study gives it its score, and gets the uses of its test rows."""
         uses = None if plan is None else plan.uses
         try:
             history = open_history(lab, request.path)
@@ -130,7 +130,7 @@ class Driver:
     ) -> CheckedFile:
         """Run the file once, check it, and plan its study if it fits one. Raises `Refused` if it fails.
 
-        It needs no lab. With one that could not take the study, she learns that before she has waited for the file.
+        It needs no lab. With one that could not take the study, the user learns that before waiting for the file.
         `answers` are those of language models that are paid for. They default to those in the lab."""
         if lab is not None:
             connection_of(lab).must_be_led("start a study")
@@ -183,7 +183,7 @@ class Driver:
         return self.open_prepared(lab, planned.request, self.prepare(lab, planned))
 
     def prepare(self, lab: Lab, planned: PlannedFile) -> PreparedFile:
-        """Return the inputs of the study. They need no process, so they can wait for her, and nothing is recorded."""
+        """Return the inputs of the study. They need no process, so they can wait for a yes, and nothing is recorded."""
         if isinstance(planned, PlannedPrompt):
             return self._prepare_prompt(lab, planned)
         prepared = prepare_folds(planned, report=self._screen.report)
@@ -220,7 +220,7 @@ class Driver:
         prepared = prepared._replace(plan=replace(prepared.plan, uses=uses))
         if not self.options.again:
             return self._open_on(lab, run, request, prepared)
-        with agents_held_back(connection_of(lab)):  # or they might use up the experiments before her change is in
+        with agents_held_back(connection_of(lab)):  # or they might use up the experiments before that change is in
             study = self._open_on(lab, run, request, prepared)
             note = take_over_from_last(lab, study, request.hide_columns)
         if note:
@@ -242,7 +242,7 @@ class Driver:
 
 
 def _code_of(request: FileRequest) -> FileCode:
-    """Return the whole file, unless she has saved other code since the study has read it."""
+    """Return the whole file, unless the user has saved other code since the study has read it."""
     code = read_code(Path(request.path), request.file.prompts)
     studied = code._replace(cells=request.file.texts, is_partial=True)
     return code if is_same_version(studied, code) else studied

@@ -104,7 +104,7 @@ def take_over_from_last(lab: Lab, study: Study, hide_columns: Collection[str] = 
     if study.plan.keep_model and last.terms.subject.replaces_model(last.baseline.dag, proposed.dag):
         return f"The change of {proposal.id} is not measured again, because it replaces your model."
     hidden = {column.name for column in study.plan.columns if column.role == "hidden"}
-    hidden -= set(hide_columns)  # she hides one to see what the change is worth without it
+    hidden -= set(hide_columns)  # the user hides one to see what the change is worth without it
     if used := [name for name in proposal.evidence.new_columns if name in hidden]:
         return f"The change of {proposal.id} is not measured again, because it uses {listed(used)}."
     changed = edited_regions(last.baseline.dag.nodes[CELLS], proposed.dag.nodes[CELLS])

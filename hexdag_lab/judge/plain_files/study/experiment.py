@@ -44,10 +44,10 @@ Result = dict[str, Any]
 
 
 class FileExperiment:
-    """Her program with some other cells and modules. Raises `SchemaError` if they change what must stay.
+    """The user's program with some other cells and modules. Raises `SchemaError` if they change what must stay.
 
     Args:
-        seed: For the generators that she has not seeded; None to go on as in her first run.
+        seed: For the generators that the file has not seeded; None to go on as in the first run.
         tidying: What is done to those cells and to others before they run.
     """
 
@@ -134,12 +134,12 @@ class FileExperiment:
         return {"at_other_level": [changed]}
 
     def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> Result:
-        """Return what her code and the changed code predict if the test rows change places; nothing if the same."""
+        """Return what the original and the changed code predict if the test rows change places; nothing if the same."""
         if rows.order is None:
             return {"lacks_other_order": not self._given.table.is_ordered}
         fit = rows.fits[0]._replace(order=rows.order, labels=rows.fits[0].labels[rows.order])
         back = rows.order.argsort()
-        with suppress(Exception):  # her code sorts the rows, or they come from several files
+        with suppress(Exception):  # the user's code sorts the rows, or they come from several files
             changed = self._predict(start, fit).predictions[back]
             if agree(in_place, [changed]):
                 return {}
@@ -158,12 +158,12 @@ class FileExperiment:
         return [name for name in columns if name not in unused]
 
     def run_whole(self, rows: FitsInput) -> Result:
-        """Return what the file predicts when it runs as she will run it, and which of its other cells break."""
+        """Return what the file predicts when it runs as the user will run it, and which of its other cells break."""
         [fit] = rows.fits
         start = rows.start or self._given.starts[0]
         run_unchanged = cache(partial(self._run_unchanged, start, rows))
         with silence():
-            # Her own cross-validation shows no predictions of the holdout.
+            # The file's own cross-validation shows no predictions of the holdout.
             predicted = self._predict(start, fit) if fit.deal.her_fold is not None else None
             run = self._run_all(self._program, self._code, start, rows)
             predicted = predicted or run.predicted
@@ -177,7 +177,7 @@ class FileExperiment:
             return {"predictions": [], "blocker": blocker}
         loaded = sorted(self._loaded | run.loaded)
         is_saved = any(saved.is_scored for saved in self._program.saved_models)
-        # A model of hers that stays keeps its settings. A requirement holds for the new one too.
+        # An original model that stays keeps its settings. A requirement holds for the new one too.
         dropped = [argument for argument in run.dropped if argument.is_requirement or not self._keeps_hers]
         return {
             "predictions": [predicted.predictions],
@@ -202,7 +202,7 @@ class FileExperiment:
         has_own_failure = any(not failure.is_of_sandbox for failure in tidied.failures)
         if self._untidied is None or not (has_own_failure or tidied.why_not_saved):
             return False
-        with suppress(Exception):  # her code does not run twice in one folder
+        with suppress(Exception):  # the user's code does not run twice in one folder
             untidied = self._run_all(self._given.program, self._untidied, start, rows)
             return _count_faults(untidied) < _count_faults(tidied)
         return False
@@ -245,7 +245,7 @@ class FileExperiment:
         return [name for name in sorted(read) if any(length(table) > most for _, table in tables_in(names[name]))]
 
     def training_table(self) -> pd.DataFrame:
-        """Return the training rows of her table, without the hidden columns."""
+        """Return the training rows of the table, without the hidden columns."""
         view = self._given.table
         start = self._given.starts[0]
         parts = []
@@ -271,6 +271,6 @@ def _count_faults(run: WholeRun) -> int:
 
 @contextmanager
 def silence() -> Iterator[None]:
-    """Drop what her code prints in this block."""
+    """Drop what the user's code prints in this block."""
     with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
         yield

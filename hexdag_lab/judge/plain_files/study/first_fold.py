@@ -42,7 +42,7 @@ def is_reproduced(earlier: Array, again: Array) -> bool:
 def limit_first_fold(folds: FitsInput, rule: FirstFoldRule | None) -> Iterator[None]:
     """End this process with SIGALRM once the first fold of a race shows that all folds cannot finish in time.
 
-    An exception would not interrupt compiled code, and her code might catch it."""
+    An exception would not interrupt compiled code, and the user's code might catch it."""
     if rule is None or rule.seconds is None or len(folds.fits) == 1:
         yield
         return

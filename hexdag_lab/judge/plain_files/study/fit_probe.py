@@ -1,4 +1,4 @@
-"""`FitProbe`: runs other versions of her code on one fold, for the feature finder's search."""
+"""`FitProbe`: runs other versions of the user's code on one fold, for the feature finder's search."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class FitProbe:
             probe = InputProbe(given.program, self._edit(regions), given.starts[0], self._fit, self._root)
             probe.fit_number = given.table.fit_number
             probe.run()
-        except Exception:  # her code does not take the change
+        except Exception:  # the user's code does not take the change
             return None
         if probe.call is None or probe.call.argument(1, "y") is None:
             return None
@@ -69,7 +69,7 @@ class FitProbe:
         places = pd.Index(table.train).get_indexer(self._fit.deal.train)
         # A sliding window has other training rows in each fold, but in the same order of time.
         dealt = table.groups if table.is_ordered and (places < 0).any() else table.groups[places]
-        # If she leaves out some training rows, the others are still near their places.
+        # If the file leaves out some training rows, the others are still near their places.
         return np.asarray(dealt[np.arange(count) * len(dealt) // count])
 
     def reaches_score(self, regions: Regions) -> bool:
@@ -77,18 +77,18 @@ class FitProbe:
         given = self._given
         try:
             ProgramReplay(given.program, self._edit(regions), given.starts[0], self._fit, self._root).predict()
-        except Exception:  # her code does not take the change
+        except Exception:  # the user's code does not take the change
             return False
         return True
 
     def keeps_working(self, regions: Regions) -> bool:
-        """Return whether every statement of her file that works today also does with other code."""
+        """Return whether every statement of the user's file that works today also does with other code."""
         try:
             code = self._edit(regions)
             changed = _bound_from_first_change(self.statements, [part.node for part in code.statements[: code.end]])
             failing = self._rehearse(code, changed)
             return not failing or failing <= self._rehearse(self._edit(self.regions), changed)
-        except Exception:  # her code does not take the change
+        except Exception:  # the user's code does not take the change
             return False
 
     def _rehearse(self, code: EditedProgram, changed: set[str]) -> set[str]:

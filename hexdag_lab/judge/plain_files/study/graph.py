@@ -67,13 +67,13 @@ def spread_folds(dag: Dag, count: int) -> Dag:
 
 
 def cells(file: str, texts: dict[str, str], files: dict[str, str], look: str, tidying: Result | None = None) -> Result:
-    """The text of the cells and modules that may change, and how it is tidied for her."""
+    """The text of the cells and modules that may change, and how it is tidied for the user."""
     result = {"texts": texts, "files": files, "look": look}
     return {**result, "tidying": tidying} if tidying else result
 
 
 def predictions(cells: Result, program: Any, folds: Any) -> Any:
-    """What her program predicts for each fold of the training rows."""
+    """What the user's program predicts for each fold of the training rows."""
     confined = context().task.confined
     rule = None if confined is None else confined.first_fold
     return _run(partial(FileExperiment.predict, rule=rule), _without_tidying(cells), program, folds)["predictions"]
@@ -121,7 +121,7 @@ def reshuffled(cells: Result, program: Any, reshuffled_rows: Any) -> Any:
 
 
 def whole_file(cells: Result, program: Any, true_rows: Any) -> Any:
-    """What it predicts when it runs as she will run it, and which of its other cells break."""
+    """What it predicts when it runs as the user will run it, and which of its other cells break."""
     return _run(FileExperiment.run_whole, cells, program, true_rows)
 
 
@@ -174,7 +174,7 @@ def _compare_folds(before: Any, after: Any, truth: LabelsInput, scorer: Scorer) 
 
 
 def _without_tidying(cells: Result) -> Result:
-    """Other names give the same predictions, and her own model need not be fitted again beside the new one."""
+    """Other names give the same predictions, and the original model need not be fitted again beside the new one."""
     return {**cells, "tidying": None}
 
 

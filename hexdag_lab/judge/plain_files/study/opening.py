@@ -103,7 +103,7 @@ def open_file_study(
 
 
 def _with_request(prepared: PreparedFile, request: FileRequest, options: StudyOptions) -> FilePlan:
-    """Record what a later call needs to tell whether her code or her wishes have changed."""
+    """Record what a later call needs to tell whether the user's code or wishes have changed."""
     plan = prepared.plan
     keys = RequestKeys(
         arguments=options.digest(request),

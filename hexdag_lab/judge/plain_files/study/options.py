@@ -1,4 +1,4 @@
-"""`StudyOptions`: what the owner of a file has said about its study. `FileRequest` has what she said about the file."""
+"""`StudyOptions`: what the owner of a file has said about its study. `FileRequest` has the same about the file."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ class StudyOptions:
         return team
 
     def digest(self, request: FileRequest) -> str:
-        """Return a digest of all that she has asked for, by which a call that repeats the last one is known."""
+        """Return a digest of all that the user has asked for, by which a call that repeats the last one is known."""
         if self.as_typed is not None:
             return self.as_typed.digest(request)
         of_file = (request.cell, request.metric, request.cells, request.folds, options_digest(request))

@@ -15,7 +15,7 @@ from hexdag_lab.judge.plain_files.source.request import FileRequest
 
 
 def read_project(request: FileRequest, plan: FilePlan) -> ProjectFacts:
-    """Return what the other files of her project say. One that cannot be read says nothing."""
+    """Return what the other files of the user's project say. One that cannot be read says nothing."""
     file = Path(request.path)
     root = project_root(request)
     folders = [folder for folder in file.parents if folder.is_relative_to(root)]
@@ -37,7 +37,7 @@ def read_project(request: FileRequest, plan: FilePlan) -> ProjectFacts:
 
 
 def _own_modules(folder: Path) -> list[str]:
-    """Return the names of her modules and packages in a folder."""
+    """Return the names of the user's modules and packages in a folder."""
     if is_shared_folder(folder):
         return []
     paths = (path for pattern in ("*.py", "*/") for path in folder.glob(pattern) if path.stem.isidentifier())

@@ -1,4 +1,4 @@
-"""`Rehearsal`: a quick run of her whole file on one fold, to see which statements a change breaks."""
+"""`Rehearsal`: a quick run of the user's whole file on one fold, to see which statements a change breaks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Adapts what is known of her program to a tidied change, whose statements and score have other names."""
+"""Adapts what is known of the user's program to a tidied change, whose statements and score have other names."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CountedDump = tuple[str, int]  #: a statement as `statement_keys` has it
 
 
 class TidiedProgram(NamedTuple):
-    """Her program and the changed texts. `dumps` has the new `ast.dump` of each statement, by its old one."""
+    """The user's program and the changed texts. `dumps` has the new `ast.dump` of each statement, by its old one."""
 
     program: FileProgram
     texts: dict[int, str]
@@ -30,7 +30,7 @@ class TidiedProgram(NamedTuple):
 def tidy_program(
     program: FileProgram, texts: Mapping[int, str], files: Mapping[str, str], tidying: Tidying
 ) -> TidiedProgram:
-    """Return her program, the cells and the modules, as they are after the tidying."""
+    """Return the user's program, the cells and the modules, as they are after the tidying."""
     untidied = program.edit(texts, files).statements
     cells = {key: pair for key, pair in tidying.edits.items() if isinstance(key, int)}
     program = program._replace(blocks={key: old for key, (old, _) in cells.items()} | dict(program.blocks))
@@ -64,7 +64,7 @@ def _cell_of(file: PlainFile, statement: CellStatement) -> int:
 
 
 def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidying) -> dict[int, int]:
-    """Return, by the index of each statement that repeats one of hers, the index of that."""
+    """Return, by the index of each statement that repeats an original one, the index of that."""
     indexes = {(_cell_of(file, statement), statement.first): index for index, statement in enumerate(statements)}
     pairs = (((cell, line), (her_cell, her_line)) for her_cell, her_line, _, cell, line, _ in tidying.repeated)
     return {indexes[copy]: indexes[hers] for copy, hers in pairs if copy in indexes and hers in indexes}
@@ -73,9 +73,9 @@ def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidyi
 def _with_copies(
     program: FileProgram, statements: Sequence[CellStatement], copies: Mapping[int, int], tidying: Tidying
 ) -> FileProgram:
-    """The copy of her block takes its place: its scores count, and the run goes on to the copy of her score."""
+    """The copy of the original block takes its place: its scores count, and the run goes on to the copied score."""
     hers = [index for index in range(len(statements)) if index not in copies]
-    last = hers[len(hers) - program.later - 1]  # it ends the cell of her score
+    last = hers[len(hers) - program.later - 1]  # it ends the cell of the original score
     end = max([last, *(copy for copy, original in copies.items() if original <= last)]) + 1
     names = {_cell_of(program.file, statement): statement.filename for statement in statements}
     unscored = {(names[cell], line) for cell, first, final, *_ in tidying.repeated for line in range(first, final + 1)}
@@ -111,7 +111,7 @@ def _rename_route(route: CallRoute, tidying: Tidying) -> CallRoute:
     if tidying.moved:
         old, new = tidying.moved
         names[f"item {old + 1}"] = f"item {new + 1}"
-        numbers = {old: new, old + 1: new + 1}  # she may count from 1
+        numbers = {old: new, old + 1: new + 1}  # the file may count from 1
     return CallRoute(
         tuple(calls),
         tuple(names.get(name, name) for name in route.names),

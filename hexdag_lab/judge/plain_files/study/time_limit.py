@@ -10,7 +10,7 @@ from hexdag_lab.core.evidence.finding import AGAIN, Finding, Option, caution
 from hexdag_lab.core.studies.file_plan import FilePlan
 
 MIN_EXPERIMENTS = 10  #: with fewer, a search seldom finds anything
-HEADROOM = 1.5  #: the next estimate may be higher, and she who has followed the advice should not get it again
+HEADROOM = 1.5  #: the next estimate may be higher, and a user who has followed the advice should not get it again
 
 
 def check_time_limit(plan: FilePlan, seconds: float, told: Iterable[Finding] = ()) -> Iterator[Finding]:
@@ -20,7 +20,7 @@ def check_time_limit(plan: FilePlan, seconds: float, told: Iterable[Finding] = (
         return
     text = f"The limit of {span(seconds)} allows a worker fewer than ten experiments"
     advised = _advised_seconds(told)
-    if advised < needed:  # otherwise she keeps the number that she has read
+    if advised < needed:  # otherwise the number that the user has read stays
         advised = 60 * ceil(HEADROOM * needed / 60)
     # The warning is also in the review, and a study that is continued keeps its limits.
     yield caution("time_limit", text, "search longer", Option("seconds", advised), AGAIN)

@@ -1,4 +1,4 @@
-"""Puts into a plan what the built-in agents have to keep, and says what they cannot do for her."""
+"""Puts into a plan what the built-in agents have to keep, and says what they cannot do for the user."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A restore changes only code, and loses nothing of hers."""
+"""A restore changes only code, and loses nothing of the user's."""
 
 import json
 from types import SimpleNamespace

@@ -51,7 +51,7 @@ class Compared(NamedTuple):
     Attributes:
         comparison: None without a base.
         uses: Those of the scored rows.
-        results: Predictions that later comparisons may reuse, by key. They hold no copy of her table.
+        results: Predictions that later comparisons may reuse, by key. They hold no copy of the user's table.
         has_same_evaluation: Whether the base runs, and splits and scores as the file does; None if that is unknown.
     """
 

@@ -38,7 +38,7 @@ class OtherEvaluation(NamedTuple):
 
 
 def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEvaluation:
-    """Return the test rows of a base in the order of her file's, unless the two are evaluated otherwise."""
+    """Return the test rows of a base in the order of the file's, unless the two are evaluated otherwise."""
     before = pair_test_rows(old, new)
     if not isinstance(before, PredictedRows):
         return _other_rows(old, new) if before == "rows" else OtherEvaluation("labels", "The test labels have changed")
@@ -69,7 +69,7 @@ def _other_rows(old: ScoredRun, new: ScoredRun) -> OtherEvaluation:
 
 
 def is_same_metric(old: MetricFacts, new: MetricFacts) -> bool:
-    """Return whether two metrics give the same for the same predictions. She may rename or rewrite hers."""
+    """Return whether two metrics give the same for the same predictions. The user may rename or rewrite a metric."""
     if old.is_mean_of_folds != new.is_mean_of_folds:
         return False
     if old.best is None or new.best is None:

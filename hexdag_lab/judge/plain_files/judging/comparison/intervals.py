@@ -25,7 +25,7 @@ MAX_AVERAGED_FOLDS = 30  #: more are so small that they are scored as one
 
 
 class PairedPredictions(NamedTuple):
-    """All that a verdict needs. Each pair has the rows of the base and of her file, in the same order.
+    """All that a verdict needs. Each pair has the rows of the base and of the file, in the same order.
 
     With `looks_at_total`, the base is the first version of a series, and so many versions share the risk."""
 
@@ -48,7 +48,7 @@ def judge_predictions(paired: PairedPredictions) -> EditVerdict:
         return judge_total(test, best=best, looks=looks, only_seeds=paired.only_seeds, too_short=paired.too_short)
     try:
         folds = None if paired.folds is None else _scores(paired, *paired.folds, is_mean_of_folds=False)
-    except Refused:  # it may need exactly as many rows as she tests on
+    except Refused:  # it may need exactly as many rows as the file tests on
         folds = None
     return judge(
         test,

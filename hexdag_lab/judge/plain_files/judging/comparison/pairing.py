@@ -21,7 +21,7 @@ Mismatch = Literal["rows", "labels"]
 
 
 def pair_test_rows(old: ScoredRun, new: ScoredRun) -> PredictedRows | Mismatch:
-    """Return the test rows of a base in the order of her file's, or what keeps them from being the same."""
+    """Return the test rows of a base in the order of the file's, or what keeps them from being the same."""
     before, after = old.test, new.test
     if len(before.labels) != len(after.labels) or len(before.folds) != len(after.folds):
         return "rows"
@@ -38,7 +38,7 @@ def pair_test_rows(old: ScoredRun, new: ScoredRun) -> PredictedRows | Mismatch:
     for order in orders:
         if order is not None and (recoded := _recode(before.take(order), after)) is not None:
             return recoded
-    # They do not pair. The rest only tells her whether the rows or their labels have changed.
+    # They do not pair. The rest only tells the user whether the rows or their labels have changed.
     if _have_same_table(old, new):
         return "labels" if orders[0] is not None else "rows"
     cuts = [[rows for _, rows in scored.code.cuts] for scored in (old, new)]
@@ -66,7 +66,7 @@ def pair_folds(old: ScoredRun, new: ScoredRun) -> tuple[PredictedRows, Predicted
 
 
 def _recode(before: PredictedRows, after: PredictedRows) -> PredictedRows | None:
-    """Return a base's rows with her names for the classes; None unless only these differ, as with a LabelEncoder.
+    """Return a base's rows with the file's names for the classes; None unless only these differ, as with LabelEncoder.
 
     The classes must keep their order, which says which is the positive one, and which has which probability."""
     has_text = "U" in before.labels.dtype.kind + after.labels.dtype.kind

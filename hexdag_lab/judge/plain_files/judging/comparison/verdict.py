@@ -21,7 +21,7 @@ from hexdag_lab.scores.score import OrderedScore
 
 
 class PairedScores(NamedTuple):
-    """The scores of the base and of her file on the same rows.
+    """The scores of the base and of the file on the same rows.
 
     Each side has one score for each fit: a `Score`, or else an array with a value for each row or fold.
     """

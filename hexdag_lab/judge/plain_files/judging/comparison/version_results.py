@@ -59,7 +59,7 @@ class VersionResults:
         known = self.known
         if known is None:
             return False
-        # Her first run keeps no predictions of a cross-validation, and each later stage needs them.
+        # The first run keeps no predictions of a cross-validation, and each later stage needs them.
         lacks_predictions = bool(known.metric.name) and not len(known.test.fits)
         return known.stage >= stage and (stage == Stage.RUN or not lacks_predictions)
 
@@ -86,7 +86,7 @@ class VersionResults:
 
 
 def named_files(reruns: Reruns, code: BaseCode) -> Iterator[str]:
-    """Yield the files of her project that some code names and hers does not, such as the table that a base reads."""
+    """Yield the project's files that some code names and the present code does not, such as a base's table."""
     request = reruns.recorded.request
     hers = "\n".join([*request.file.texts.values(), *reruns.recorded.module_texts.values()])
     strings = set(_STRING.findall(code.text)) - set(_STRING.findall(hers))
@@ -97,7 +97,7 @@ def named_files(reruns: Reruns, code: BaseCode) -> Iterator[str]:
     searched = 0
     for top in project_folders(Path(request.path), Path(request.directory), code.text):
         for folder, folders, files in os.walk(top):
-            # Hidden files have her secrets and the lab's.
+            # Hidden files have the user's secrets and the lab's.
             folders[:] = [name for name in folders if name[0] != "." and name not in _NO_DATA_FOLDERS]
             named = (name for name in files if name[0] != "." and not names.isdisjoint([name, Path(name).stem]))
             yield from (str(Path(folder, name)) for name in named)

@@ -1,4 +1,4 @@
-"""Runs her unchanged code as an experiment will, learns which failures do not matter, and explains the others."""
+"""Runs the unchanged code as an experiment will, learns which failures do not matter, and explains the others."""
 
 from __future__ import annotations
 
@@ -48,12 +48,12 @@ class BaselineFailure(NamedTuple):
 
 
 class BaselineRun(ProgramReplay):
-    """A run of her unchanged code. It goes on after a failure above the model, since its predictions are checked.
+    """A run of the unchanged code. It goes on after a failure above the model, since its predictions are checked.
 
     Attributes:
         failures: The statements that have failed.
         causes: Those of them that are no plots and save no files.
-        variables: What her code has at the score, until the next run begins.
+        variables: What the code has at the score, until the next run begins.
         packages: The modules of their classes.
         column_names: The columns of their tables.
         seconds: How long it took down to the split, and from there on.
@@ -80,14 +80,14 @@ class BaselineRun(ProgramReplay):
         began = time.perf_counter()
         try:
             super().run()
-        except Exception as error:  # her objects, and the modules that they need
+        except Exception as error:  # the user's objects, and the modules that they need
             self.causes.append(self._failure(self.code.statements[self.start.statement], error))
         ended = time.perf_counter()
         dealt = self.dealt_at or ended
         self.seconds = (dealt - began, ended - dealt)
 
     def release(self) -> None:
-        """Also free her variables at the score."""
+        """Also free the variables at the score."""
         super().release()
         self.variables = {}
 
@@ -121,12 +121,12 @@ class BaselineRun(ProgramReplay):
         return bool(is_about_files or failure.denials) and not isinstance(failure.statement.node, ast.Assign)
 
     def hide_at_split(self, arrays: list[Any]) -> None:
-        """Let `at_split` see her variables first."""
+        """Let `at_split` see the variables first."""
         self.at_split(her_variables())
         super().hide_at_split(arrays)
 
     def are_dealt_labels(self, labels: Array) -> bool:
-        """Accept the dealt labels in any encoding: this run finds out what her metric gets."""
+        """Accept the dealt labels in any encoding: this run finds out what the metric gets."""
         is_dealt = determines(self.fit.labels, labels)
         if is_dealt:
             self.variables = her_variables()
@@ -140,8 +140,8 @@ class Baseline:
     """Makes such runs.
 
     Attributes:
-        program: Hers, with the failures that `accept` has excused.
-        last_run: The only run that still has her variables.
+        program: The user's program, with the failures that `accept` has excused.
+        last_run: The only run that still has the variables.
     """
 
     def __init__(self, first: FirstRun, program: FileProgram, isolation: Isolation, root: str) -> None:
@@ -170,10 +170,10 @@ class Baseline:
         return hidden
 
     def fit(self, fold: Fold, donors: RowNumbers, *openings: LabelOpening) -> DealtFit:
-        """Return a fit whose labels are still those of the split, in whichever encoding her metric gets them."""
+        """Return a fit whose labels are still those of the split, in whichever encoding the metric gets them."""
         patches = {opening.start.statement: opening.layout.patches(donors) for opening in openings}
         fit = DealtFit(self.splitter.deal(fold), self.splitter.labels[donors[fold.scored]], patches)
-        # On the true labels, her lags need no help, and a change of what they use has to show.
+        # On the true labels, the lags need no help, and a change of what they use has to show.
         if not openings or np.array_equal(donors, self.true_donors):
             return fit
         return fit._replace(lags=self._lags_in(openings[0], fold.scored))
@@ -187,7 +187,7 @@ class Baseline:
     def run(
         self, opening: LabelOpening, fold: Fold, donors: RowNumbers, future: RowNumbers | None = None
     ) -> BaselineRun:
-        """Run her code on a fold."""
+        """Run the user's code on a fold."""
         fit = self.fit(fold, donors, opening)
         if future is not None:
             fit = fit._replace(future=future, lags=self._lags_in(opening, np.setdiff1d(fold.scored, future)))

@@ -28,7 +28,7 @@ from .openings import LabelOpening
 
 
 class ChangeableCode:
-    """The regions of a study. Raises `Refused` if she asks for others.
+    """The regions of a study. Raises `Refused` if the user asks for others.
 
     Attributes:
         texts: The cells that may change; of a script, blocks by their first line.
@@ -46,7 +46,7 @@ class ChangeableCode:
         self._code = program.edit({}, {})
         self._bodies = bodies_of(self._code)
         self._feeding = leading_to(self._bodies[""], first.score.statement)
-        #: from where on her code has hidden labels
+        #: from where on the code has hidden labels
         self._moment = opening.table.moment if opening.table else first.splitter.moment
         self.frozen = list(self._frozen_code())
         self.lags = code_of_lags([lag.key for lag in opening.lags], self._bodies)
@@ -89,7 +89,7 @@ class ChangeableCode:
         return {(self._first.module_paths.get(file, ""), name) for file, name in self._moment.functions}
 
     def _live_functions(self) -> set[tuple[str, str]]:
-        """Her functions that run on hidden labels, down to the score."""
+        """The user's functions that run on hidden labels, down to the score."""
         first = self._first
         begin = self._moment.clock if self._start.names is None else first.clocks[self._start.statement]
         live = first.functions_between(begin, first.score.clock)
@@ -152,7 +152,7 @@ class ChangeableCode:
             has_only_settings = not any(functions_in(body)) and any(isinstance(node, ast.Assign) for node in body)
             runs = any(file == path for file, _ in self._live) or (has_only_settings and self._table is not None)
             is_open = self._start.names is None or path in self._start.open_code
-            # One that her own run writes, as with `%%writefile`, would be replaced again.
+            # One that the user's own run writes, as with `%%writefile`, would be replaced again.
             if runs and is_open and not module.has_secret and path not in self._first.written_modules:
                 yield path
 
@@ -215,7 +215,7 @@ class ChangeableCode:
         return Refused(text, rule="no-cut", fix="put the model and the score on lines of their own, in one block")
 
     def _asked_texts(self, low: int, high: int) -> dict[int, str]:
-        """Return the code that she has named: cells of a notebook, or lines of a script. Raises `Refused`."""
+        """Return the code that the user has named: cells of a notebook, or lines of a script. Raises `Refused`."""
         file = self._file
         statements = self._first.statements
         allowed = set(self._indexes) | set(range(self._earliest(), self._first.end))

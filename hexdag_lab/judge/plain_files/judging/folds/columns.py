@@ -1,4 +1,4 @@
-"""Sorts the columns of her table: the label, those that reach the model, the unused, and those that tell the label."""
+"""Sorts the columns of the table: the label, those that reach the model, the unused, and those that tell the label."""
 
 from __future__ import annotations
 
@@ -55,10 +55,10 @@ class ColumnSurvey:
     """The columns of the tables of an opening. Only training rows are looked at.
 
     Attributes:
-        hidden: The unused columns that tell the label, unless she allows them, and those that she hides.
+        hidden: The unused columns that tell the label, unless the user allows them, and those that the user hides.
         unused: The other columns that do not reach the model.
         telling: The columns that tell the label, and reach the model only in another form, such as a lag.
-        model_input: What the last step of her model is fitted on; None if that was not seen.
+        model_input: What the last step of the model is fitted on; None if that was not seen.
     """
 
     def __init__(self, baseline: Baseline, survey: SurveyResult) -> None:
@@ -190,7 +190,7 @@ class ColumnSurvey:
         return tuple(column for column in columns if column.role != "unused" or self._can_be_reached(column.name))
 
     def _can_be_reached(self, name: str) -> bool:
-        """Her function that makes the table is frozen, so a column that it drops is gone, unless a variable has it."""
+        """The function that makes the table is frozen, so a column that it drops is gone, unless a variable has it."""
         opening = self._survey.opening
         if opening.table is None or not opening.table.is_own or name in self._survey.run.column_names:
             return True
@@ -199,7 +199,7 @@ class ColumnSurvey:
         return any(name in column_names(table) for path, table in opening.tables.items() if path[0] in later)
 
     def findings(self) -> Iterator[Finding]:
-        """Yield what she should know of the columns."""
+        """Yield what the user should know of the columns."""
         if asked := self._request.hide_columns:
             text = f"Hidden with the labels, as you asked: {listed(asked, most=20)}"
             yield remark("hidden_columns", text).about(*asked)

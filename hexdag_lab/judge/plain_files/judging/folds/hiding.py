@@ -73,7 +73,7 @@ class LabelLayout(NamedTuple):
         if hidden.rows is None:
             is_true = (donors == np.arange(len(donors))).all()
             return hidden.values if is_true else np.random.Generator(np.random.PCG64()).permutation(hidden.values)
-        # A donor may be in another file: that of the training rows, or one that she concatenates.
+        # A donor may be in another file: that of the training rows, or one that the code concatenates.
         values = hidden.values
         position = _positions(hidden.rows, len(donors))
         for other in self.columns:
@@ -220,7 +220,7 @@ class LabelFinder:
         return any((ours == theirs).all() and (ours != ours[0]).any() for ours, theirs in pairs)
 
     def _by_values(self, frame: pd.DataFrame) -> RowNumbers | None:
-        """Match rows by the columns that she has not changed, beginning with the one that has the most values."""
+        """Match rows by the columns that the file has not changed, beginning with the one that has the most values."""
         keys = np.zeros(len(frame), np.uint64), np.zeros(len(self._labels), np.uint64)
         keys = _refine(keys, sorted(self._shared_hashes(frame), key=lambda pair: -len(pd.unique(pair[1]))))
         if len(pd.unique(keys[1])) <= len(self._labels) / 4:  # columns with few values match any table

@@ -1,4 +1,4 @@
-"""Finds the calls above her split that give each row the labels of earlier rows, and records their true results."""
+"""Finds the calls above the split that give each row the labels of earlier rows, and records their true results."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _RunToSplit(BaselineRun):
         return True
 
     def on_lag(self, key: LagKey, call: OwnerCall, table: Any) -> None:
-        with suppress(Exception):  # her tables; such a column is not taken for a lag
+        with suppress(Exception):  # the user's tables; such a column is not taken for a lag
             self.on_table(key, call, table)
 
     def hide_at_split(self, arrays: list[Any]) -> None:
@@ -43,7 +43,7 @@ class _RunToSplit(BaselineRun):
 
 
 class LagSearch:
-    """Compares runs down to her split. A lag changes with the test labels, but never with those of its own period."""
+    """Compares runs down to the split. A lag changes with the test labels, but never with those of its own period."""
 
     def __init__(self, baseline: Baseline, opening: LabelOpening, finder: LabelFinder, order: InTime) -> None:
         self._baseline = baseline
@@ -56,7 +56,7 @@ class LagSearch:
         self._last_rows: tuple[pd.Index, RowNumbers] | None = None
 
     def find(self, donors: RowNumbers) -> list[RecordedLag]:
-        """Return her lags, given the donors that hide the holdout's labels."""
+        """Return the lags, given the donors that hide the holdout's labels."""
         self._record_changing_columns(donors)
         periods = np.unique(self._periods[self._holdout.scored])
         first_middle_last = periods[[0, len(periods) // 2, -1]]  # each period that is tried costs a run
@@ -86,7 +86,7 @@ class LagSearch:
             rows = self._rows_of(call, table) if changing else None
             if rows is None:
                 return
-            # A row that she drops later may still be in the window of a rolling mean.
+            # A row that the file drops later may still be in the window of a rolling mean.
             periods = pd.Series(self._periods[rows]).where(rows >= 0).ffill().fillna(-1).to_numpy(int)
             index = table.index if hasattr(table, "iloc") else None
             for name, values in changing:

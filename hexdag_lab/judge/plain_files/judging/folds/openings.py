@@ -1,4 +1,4 @@
-"""The places at which her labels can be hidden: in the table that she reads, in her variables, or at the split."""
+"""The places at which the labels can be hidden: in the table that the file reads, in its variables, or at the split."""
 
 from __future__ import annotations
 
@@ -69,9 +69,9 @@ class LabelOpening(NamedTuple):
     """A start whose tables still have the true labels, and where these are.
 
     Attributes:
-        table: The call that gives her table; None if the code above the split is frozen.
-        is_complete: Whether the start has all that her own run would read.
-        lags: The lags of the label that her code makes below the start.
+        table: The call that gives the table; None if the code above the split is frozen.
+        is_complete: Whether the start has all that the user's own run would read.
+        lags: The lags of the label that the code makes below the start.
     """
 
     start: Start
@@ -104,14 +104,14 @@ def _apply_patches(root: object, value: Any, patches: Iterable[ColumnPatch]) -> 
 
 
 class Openings:
-    """Makes the candidates. Only a run of her unchanged code tells whether one works."""
+    """Makes the candidates. Only a run of the unchanged code tells whether one works."""
 
     def __init__(self, first: FirstRun, copy: PrivateCopy) -> None:
         self._first = first
         self._copy = copy
         self._splitter = splitter = first.splitter
         self.finder = LabelFinder(splitter.labels, splitter.holdout.scored, splitter.tables, splitter.given_rows())
-        # What she writes below the split, such as predictions, is of one fold only.
+        # What the file writes below the split, such as predictions, is of one fold only.
         self._reads = [
             result
             for result in first.results
@@ -119,7 +119,7 @@ class Openings:
         ]
 
     def at_top(self, results: Iterable[SeenResult] | None = None) -> Start:
-        """Return the start at the first statement, by default with all her reads as they were."""
+        """Return the start at the first statement, by default with all its reads as they were."""
         reads = _index_reads(self._reads if results is None else results)
         return Start(0, self._first.request.directory, None, reads, self._first.settings, loads=self._first.loads)
 
@@ -132,7 +132,7 @@ class Openings:
         variants = [opening]
         if any((hidden.rows is not None and (hidden.rows < 0).any()) for hidden in opening.layout.columns):
             variants += filter(None, [self._without_dropped_rows(opening)])
-        # A duplicate that she drops has the label of its twin.
+        # A duplicate that the file drops has the label of its twin.
         is_deduplicated = "duplicate" in self._first.request.file.text()
         yield from reversed(variants) if is_deduplicated else variants
 
@@ -148,7 +148,7 @@ class Openings:
         return shorter and shorter._replace(is_complete=False)
 
     def at_functions(self) -> Iterator[LabelOpening]:
-        """Yield the openings whose table is the result of her function: the earliest ones, and the last."""
+        """Yield the openings whose table is the result of a user-defined function: the earliest ones, and the last."""
         above = [
             result
             for result in self._first.results
@@ -166,7 +166,7 @@ class Openings:
                 yield opening._replace(is_complete=False)
 
     def _without_rows(self, read: SeenResult) -> SeenResult:
-        """Her function may compute the labels from this table, and changed code could do so too."""
+        """The user's function may compute the labels from this table, and changed code could do so too."""
         value = read.value.view()
         for path, table in list(tables_in(value)):
             if length(table) >= len(self._splitter.holdout.scored) and not self.finder.locate({path: table}).columns:
@@ -194,7 +194,7 @@ class Openings:
         return [path for path, table in opening.tables.items() if path not in hidden and labels.are_in(table)]
 
     def at_variables(self, end: int | None = None) -> Iterator[LabelOpening]:
-        """Yield the openings that start at her split, with the variables that the statements before `end` need."""
+        """Yield the openings that start at the split, with the variables that the statements before `end` need."""
         first = self._first
         if first.snapshot is None or self._splitter.given_rows():
             return
@@ -268,11 +268,11 @@ class Openings:
         return self.finder.without_borrowed_names(columns)
 
     def at_split(self) -> Start:
-        """Return the start at the top from which her code has the true labels until its split."""
+        """Return the start at the top from which the user's code has the true labels until its split."""
         return self.at_top()._replace(split_digest=digest_tables(*self._first.arguments))
 
     def within(self, variables: dict[tuple[str, str], Any]) -> LabelOpening:
-        """Return the opening for `at_split`, given the variables that her code has there."""
+        """Return the opening for `at_split`, given the variables that the code has there."""
         tables = {path: table for key, value in variables.items() for path, table in tables_in(value, (VARIABLES, key))}
         layout = self.finder.locate(tables)
         return LabelOpening(

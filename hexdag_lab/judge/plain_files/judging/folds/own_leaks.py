@@ -1,4 +1,4 @@
-"""Names the statement above her split that needs the scored labels, such as a target encoding."""
+"""Names the statement above the split that needs the scored labels, such as a target encoding."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class LeakingStep(NamedTuple):
 
 
 class LabelDependence(NamedTuple):
-    """An opening from which her code predicts as before with the true labels, and otherwise with hidden ones."""
+    """An opening from which the code predicts as before with the true labels, and otherwise with hidden ones."""
 
     opening: LabelOpening
     donors: RowNumbers
@@ -100,7 +100,7 @@ def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep
         text = f"`{masked_code(step.site.text)}` uses the test labels"
         fix = FIX_BELOW_SPLIT if step.is_below_split else FIX_ABOVE_SPLIT
         finding = failed("label_leak", text, fix).at(first.place_of(step.site))
-    with suppress(Exception):  # her metric
+    with suppress(Exception):  # the user's metric
         value = first.scorers[0].load()(dependence.truth, dependence.hidden.predictions)
         return replace(finding, honest_value=float(value))
     return finding
@@ -152,7 +152,7 @@ class _AssignmentTrace(BaselineRun):
             variables = {**frame.f_globals, **frame.f_locals}
             columns = self._values[site, self._visits[site]] = []
             for name in names:
-                with suppress(Exception):  # her objects
+                with suppress(Exception):  # the user's objects
                     columns += _columns_of(variables.get(name), rows)
 
 

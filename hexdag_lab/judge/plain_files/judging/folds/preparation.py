@@ -54,7 +54,7 @@ from .survey import Survey
 FOLDS = 4
 SLOW_SECONDS = 15.0  #: of one fit, from which an experiment uses one fold
 MIN_TRAIN_ROWS = 100  #: of which one fold says something
-MIN_SAVED_SECONDS = 0.1  #: above the split, from which a second copy of her data pays
+MIN_SAVED_SECONDS = 0.1  #: above the split, from which a second copy of the data pays
 MAX_BYTES_PER_SAVED_SECOND = 20 * MB  #: of that copy, which is stored, and sent to each machine
 _NOT_OF_LABELS = ("your_number", "saved_model", "metric_arguments")  #: they rule out a verdict, but are no leak
 
@@ -97,7 +97,7 @@ class Preparation:
         return opening._replace(layout=opening.layout.with_columns(opening.tables, self._columns.hidden))
 
     def _hide_lagged_columns(self, opening: LabelOpening) -> LabelOpening:
-        """If she uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
+        """If the file uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
         for name in self._columns.telling if opening.lags else ():
             wider = opening._replace(layout=opening.layout.with_columns(opening.tables, [name]))
             if (verified := self._survey.with_lags(wider)) is not None:
@@ -250,7 +250,7 @@ class Preparation:
     def _run_folds(
         self, openings: list[LabelOpening], report: Callable[[int, int, str], None]
     ) -> tuple[FitsInput, LabelsInput, float]:
-        """Run her code on each fold. One on which it fails is left out."""
+        """Run the user's code on each fold. One on which it fails is left out."""
         baseline = self._baseline
         fits = []
         predictions = []
@@ -277,7 +277,7 @@ class Preparation:
         return FitsInput(fits, predictions, unhidden=unhidden), labels, seconds
 
     def _labels_at_metric(self, run: BaselineRun, fold: Fold, donors: RowNumbers) -> Array | None:
-        """Return the true labels of a fold in the encoding of her metric; None if the run has failed."""
+        """Return the true labels of a fold in the encoding of the metric; None if the run has failed."""
         if run.predicted is None or run.predicted.predictions.shape[1:] != self._chosen.predicted.predictions.shape[1:]:
             return None
         truth = self._recode(run.predicted.labels, donors[fold.scored], fold.scored)
@@ -287,7 +287,7 @@ class Preparation:
         return truth
 
     def _recode(self, shown: Array, donors: RowNumbers, wanted: RowNumbers) -> Array | None:
-        """Given what her metric got for the labels of some rows, return what it gets for others; None if unknown."""
+        """Given what the metric got for the labels of some rows, return what it gets for others; None if unknown."""
         labels = self._splitter.labels
         if np.array_equal(shown, labels[donors]):
             return np.asarray(labels[wanted], shown.dtype if shown.dtype.kind in "biuf" else None)
@@ -327,7 +327,7 @@ class Preparation:
         self.plan = replace(self.plan, found=()).with_findings(*merge(self.plan.found, [leak]))
 
     def _beginnings(self) -> Iterator[DealtFit]:
-        """Yield fits in which the later test rows are missing and disturbed, as far as her own code stands that."""
+        """Yield fits in which the later test rows are missing and disturbed, as far as the code stands that."""
         baseline, holdout = self._baseline, self._holdout
         has_lags = bool(self._opening.lags)
         for part in self._splitter.arrangement.beginnings(holdout, self._splitter.labels, has_lags=has_lags):

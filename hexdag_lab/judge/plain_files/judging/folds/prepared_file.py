@@ -13,10 +13,10 @@ if TYPE_CHECKING:  # NumPy loads only while the file runs
 
 
 class PredictedFolds(NamedTuple):
-    """What her unchanged code predicts on the folds. A comparison needs only this, so it is sent first.
+    """What the user's unchanged code predicts on the folds. A comparison needs only this, so it is sent first.
 
     Attributes:
-        scored: The rows of each fold, among those that she divides.
+        scored: The rows of each fold, among those that the file divides.
         labels: The true ones of all folds.
         groups: The group, or the block of time, of each of these rows.
     """

@@ -1,4 +1,4 @@
-"""Finds the earliest place at which her labels can be hidden while her unchanged code predicts as before."""
+"""Finds the earliest place at which the labels can be hidden while the unchanged code predicts as before."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from .own_leaks import FIX_BELOW_SPLIT, LabelDependence, find_leaking_step, is_o
 
 
 class SurveyResult(NamedTuple):
-    """The opening of a study, its run on the holdout with hidden labels, the true labels, and what she should know."""
+    """The opening of a study, its run on the holdout with hidden labels, the true labels, and notes for the user."""
 
     opening: LabelOpening
     run: BaselineRun
@@ -74,7 +74,7 @@ class Survey:
         return self._result(*exposed)
 
     def _table_of(self, opening: LabelOpening, run: BaselineRun) -> SeenResult | None:
-        """If her table passes through a shell line or a database, no change above that would reach the model."""
+        """If the table passes through a shell line or a database, no change above that would reach the model."""
         generated = (result for result in self._first.results[::-1] if result.written_by is not None)
         with_rows = {path[0] for path in opening.layout.rows}
         replayed = (result for result in generated if run.times_read[result.key] and result.key in with_rows)
@@ -91,8 +91,8 @@ class Survey:
             yield from self._at_split()
 
     def at_variables(self) -> list[LabelOpening]:
-        """Return the openings that start at her split."""
-        with suppress(Exception):  # her objects, or the modules that they need, do not load here
+        """Return the openings that start at the split."""
+        with suppress(Exception):  # the user's objects, or the modules that they need, do not load here
             return list(self._openings.at_variables())
         return []
 
@@ -112,7 +112,7 @@ class Survey:
         return openings
 
     def _score_last_fold(self) -> tuple[Array, Array]:
-        """Her cross-validation has shown no predictions, so they come from a run on the true labels."""
+        """The cross-validation has shown no predictions, so they come from a run on the true labels."""
         starts = [opening.start for opening in self.at_variables()[:1]] + [self._openings.at_top()]
         for start in starts:
             opening = LabelOpening(start._replace(skips=False), {}, LabelLayout({}, []))
@@ -122,11 +122,11 @@ class Survey:
         raise self._baseline.refusal(run, "only the last of its folds")
 
     def is_faithful(self, run: BaselineRun) -> bool:
-        """Return whether a run has predicted the holdout as her own did."""
+        """Return whether a run has predicted the holdout as the first run did."""
         return run.predicted is not None and are_equal(run.predicted.predictions, self._predictions, THREAD_TOLERANCE)
 
     def _verify(self, opening: LabelOpening) -> tuple[LabelOpening, BaselineRun] | None:
-        """Return the opening with its lags, and a run with hidden labels that predicts as hers did; else None."""
+        """Return the opening with its lags, and a run with hidden labels that predicts as before; else None."""
         baseline = self._baseline
         for skips in dict.fromkeys([self._skips, False]):
             opening = opening._replace(start=opening.start._replace(skips=skips))
@@ -142,7 +142,7 @@ class Survey:
         return None
 
     def with_lags(self, opening: LabelOpening) -> tuple[LabelOpening, BaselineRun] | None:
-        """Return the opening with the lags below its table, and its run; None unless that predicts as hers did."""
+        """Return the opening with the lags below its table, and its run; None unless that predicts as before."""
         order = self._baseline.splitter.arrangement
         if opening.table is None or not isinstance(order, InTime):
             return None
@@ -170,7 +170,7 @@ class Survey:
         for (scope, name), value in variables.items():
             for number, table in enumerate(rows_in(value)):
                 tables[name, scope, number] = table
-        # What she computes from the hidden labels differs from the true ones, unless her model is perfect.
+        # What the file computes from the hidden labels differs from the true ones, unless the model is perfect.
         is_perfect = run.predicted is not None and are_equal(run.predicted.predictions, self._truth)
         names = set() if is_perfect else {path[0] for path in self._openings.finder.have_true_labels(tables)}
         for path in self._openings.unhidden_in(opening):
@@ -210,7 +210,7 @@ class Survey:
             return [leak] if is_cause_of_exposure else [leak, *exposures]
         if opening.table is None:
             unseen = "Above the split, leaks other than fitted steps and means by group are not checked"
-            if self._has_lags:  # no other form of her code would help
+            if self._has_lags:  # no other form of the user's code would help
                 return [*exposures, not_run("label_leak", f"{unseen}, because the lags need earlier test labels")]
             text = f"{unseen}, because the test labels could not be hidden there"
             fix = "load and filter the rows in a function that returns their table, and compute the features after it"

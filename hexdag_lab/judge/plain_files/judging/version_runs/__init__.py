@@ -1,1 +1,1 @@
-"""Runs one version of her file for a comparison: as it is, with false test labels, with other seeds, and on folds."""
+"""Runs one version of the file for a comparison: as it is, with false test labels, with other seeds, and on folds."""

@@ -140,7 +140,7 @@ def _recipe(main: SeenEvaluation) -> str:
     fit, use = main.fit, main.use
     if fit is None or use is None or fit.keywords or not is_library_prediction(main):
         return ""
-    with suppress(Exception):  # her objects
+    with suppress(Exception):  # the user's objects
         rows = [sha256(hash_rows(table).tobytes()).digest() for table in (fit.features, fit.labels, use.features)]
         return short_hash([_settings(fit.estimator), use.method, rows])
     return ""

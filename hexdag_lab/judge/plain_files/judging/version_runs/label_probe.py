@@ -40,7 +40,7 @@ MAX_SHUFFLES = 20  #: with few rows, a shuffle may change nothing
 
 
 class LabelProbe:
-    """Probes the test rows of a version, or one of her folds. `test` has what its own run has predicted.
+    """Probes the test rows of a version, or one of the user's folds. `test` has what its own run has predicted.
 
     Attributes:
         shuffled: The false labels that have reached the metric; None if there are none.
@@ -57,7 +57,7 @@ class LabelProbe:
         self.shuffled: FalseLabels | None = None
 
     def run(self, *, is_table_probed: bool) -> ProbeResult:
-        """Probe it. `is_table_probed`: the plan of its study has shuffled the labels in her table already."""
+        """Probe it. `is_table_probed`: the plan of its study has shuffled the labels in the table already."""
         result: ProbeResult = "independent" if is_table_probed else self._shuffle()
         is_library_scored = self._score.main.score.validation is not None
         if result != "independent" or is_library_scored or not self._score.may_read_test_labels():
@@ -74,7 +74,7 @@ class LabelProbe:
         if in_reads.columns:
             keys = {column.path[0] for column in in_reads.columns}
             reads = (read for read in self._score.checked.trace.results if read.key in keys and read.written_by is None)
-            # The files still have the true labels, and her code could open them in another way.
+            # The files still have the true labels, and the code could open them in another way.
             file_names = {PurePath(read.source).name for read in reads if read.source and not read.is_opened}
             with _denying(file_names) as denied:
                 result = self._try(lambda donors: FalseLabels(in_reads.patches(donors)), donors)
@@ -82,7 +82,7 @@ class LabelProbe:
                 return "reads_again"
             if result != "unprobed":
                 return result
-        # Her filter or her order may depend on the labels, or she makes the rows herself.
+        # The file's filter or order may depend on the labels, or the file makes the rows itself.
         split = self._score.split_statement
         above_split = self._score.checked.run.facts[:split]
         last_draw = max((index for index, facts in enumerate(above_split) if facts.draws), default=-1)
@@ -106,7 +106,7 @@ class LabelProbe:
         return donors
 
     def _with_false_labels(self, hide: LabelHider, donors: RowNumbers) -> Array | None:
-        """Return None unless the false labels have reached her metric, row by row."""
+        """Return None unless the false labels have reached the metric, row by row."""
         scored = self._predict(hide(donors))
         if scored is None or scored[1].shape != self._predictions.shape:
             return None
@@ -158,12 +158,12 @@ class LabelProbe:
         yield int(rows[towards_false_label[rows].argmax()])
 
 
-_denied_names: dict[str, bool] = {}  #: each with whether her code has tried to open it
+_denied_names: dict[str, bool] = {}  #: each with whether the code has tried to open it
 
 
 @contextmanager
 def _denying(names: set[str]) -> Iterator[list[str]]:
-    """Keep her code from opening some files, whose readers are replayed. The list gets those that it has tried."""
+    """Keep the code from opening some files, whose readers are replayed. The list gets those that it has tried."""
     _watch_opens()
     tried: list[str] = []
     _denied_names.update(dict.fromkeys(names, False))

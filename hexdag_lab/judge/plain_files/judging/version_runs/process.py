@@ -1,4 +1,4 @@
-"""What the process of a version does for a comparison: her first run describes itself, and the others measure."""
+"""What the process of a version does for a comparison: the first run describes itself, and the others measure."""
 
 from __future__ import annotations
 
@@ -66,13 +66,13 @@ _UNPROBED = {
 
 
 class FirstScore(NamedTuple):
-    """What her first run gives a comparison.
+    """What the first run gives a comparison.
 
     Attributes:
-        scorers: Her metrics of the scored model, by name.
+        scorers: The metrics of the scored model, by name.
         call: The text of the main one's call.
         draws: What has chosen its rows without a seed.
-        split_rows: The hash and the position of each row that she divides.
+        split_rows: The hash and the position of each row that the file divides.
         is_settled: Whether, once its table is probed, neither further false labels nor other seeds can change it.
         reads_twice: Whether it reads a file in two ways, of which its study may hide the labels in only one.
         late_errors: Why statements below the score fail, by their `statement_hash`.
@@ -97,7 +97,7 @@ class FirstScore(NamedTuple):
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
-    """Return what a comparison needs of her run. `modules` are the names of her modules."""
+    """Return what a comparison needs of the file's run. `modules` are the names of its modules."""
     if checked.main is None:
         return FirstScore(ScoredRun())
     try:
@@ -126,7 +126,7 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
             table_files=find_table_files(score),
             split_places=find_split_places(checked.trace, score.splitter),
         )
-    except Exception as error:  # her values can be anything, and her report does not depend on this
+    except Exception as error:  # the user's values can be anything, and the report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))
 
 
@@ -161,7 +161,7 @@ class VersionJob(NamedTuple):
 
     Attributes:
         metric: The name of the metric to take, if the version has it for the model that it ships.
-        call: The text of the call that she has named with `score=`; else empty.
+        call: The text of the call that the user has named with `score=`; else empty.
         draws: What its splits give, unless they have a seed.
         known: What an earlier run of it has shown; None if nothing.
         folds: The number of folds of the training rows.
@@ -335,7 +335,7 @@ class _Version:
             if rows is None or calls[-1].validation is not None:
                 return y_true, y_pred
             return (y_true[rows.places], y_pred[rows.places]) if len(y_true) == len(score.rows.scored) else None
-        except Exception:  # her code, on labels that it does not expect
+        except Exception:  # the user's code, on labels that it does not expect
             return None
         finally:
             run.release()
@@ -392,7 +392,7 @@ class _Version:
         chosen = self._checked.chosen
         if chosen is None or chosen.splitter.is_cross_validation:
             return PredictedRows()
-        with suppress(Exception):  # a refusal, or her objects
+        with suppress(Exception):  # a refusal, or the user's objects
             return rows_of_folds(score.identities[0], self._run_folds(chosen))
         return PredictedRows()
 
@@ -405,7 +405,7 @@ class _Version:
         if self._run.swaps and isinstance(chosen.splitter, SubscriptSplitter):
             baseline.splitter = replace(chosen.splitter, written=Fold(*(swap.own for swap in self._run.swaps)))
         layout = LabelLayout(chosen.splitter.given_rows(), [])
-        # Unlike an experiment, it may open all that her own run has opened.
+        # Unlike an experiment, it may open all that the first run has opened.
         start = Openings(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
         opening = LabelOpening(start._replace(loads=self._recorded.loads), {}, layout)
         scored = []

@@ -84,7 +84,7 @@ class FalseLabels(NamedTuple):
 
     Attributes:
         in_reads: The columns that its readers return in place of the true ones.
-        patch: Returns such columns for her variables.
+        patch: Returns such columns for the file's variables.
         after: The statement after which those are patched, as soon as they have the labels.
         disturb: Changes anything else in what a reader returns, in place.
     """
@@ -96,11 +96,11 @@ class FalseLabels(NamedTuple):
 
 
 class Conditions(NamedTuple):
-    """How a run differs from her own.
+    """How a run differs from the first.
 
     Attributes:
         split: The last statement that decides on the test rows.
-        seed: For the generators that she has not seeded, from there on; None to go on as in her first run.
+        seed: For the generators that the file has not seeded, from there on; None to go on as in the first run.
         end: The last statement that runs; None for all.
     """
 
@@ -112,7 +112,7 @@ class Conditions(NamedTuple):
 
 
 class VersionRun(VariantRun):
-    """A run that draws no plot. It still prints, since what she reads as her score is compared too."""
+    """A run that draws no plot. It still prints, since what the user reads as the score is compared too."""
 
     def __init__(self, recorded: RecordedRun, variant: Variant, root: str, conditions: Conditions) -> None:
         self._conditions = conditions
@@ -136,7 +136,7 @@ class VersionRun(VariantRun):
         return index == self._conditions.end
 
     def release(self) -> None:
-        """Free her tables and models."""
+        """Free the tables and models."""
         super().release()
         self.trace.scores.clear()
 
@@ -162,7 +162,7 @@ class _DealingRecorder(ReplayingRecorder):
             self._hide_in({("", name): value for name, value in self._run.variables.items()})
 
     def _before_model(self) -> None:
-        """One statement, such as a call of her function, may have both the split and the model."""
+        """One statement, such as a call of a user-defined function, may have both the split and the model."""
         if self.statement >= self._conditions.split:
             self._reseed()
         if self.statement >= self._conditions.labels.after and self._patch is not None:
@@ -232,7 +232,7 @@ class _DealingRecorder(ReplayingRecorder):
         return super().select(site, source, key)
 
     def deal(self, division: Division, pairs: Iterable[Pair]) -> Iterator[Pair]:
-        """Her split runs too, so that the generators move on as they do for her."""
+        """The file's split runs too, so that the generators move on as they do in a plain run."""
         key = key_of(division)
         calls = self._conditions.draws.pairs.get(key, ())
         dealt = calls[self._times_dealt[key]] if self._times_dealt[key] < len(calls) else ()

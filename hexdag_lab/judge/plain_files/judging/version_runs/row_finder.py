@@ -1,4 +1,4 @@
-"""`RowFinder`: finds the scored rows and their labels in her other tables, whether or not a study fits the file."""
+"""`RowFinder`: finds the scored rows and their labels in other tables, whether or not a study fits the file."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ MIN_DISTINCT_SHARE = 0.9  #: of labels that identify their rows by themselves
 
 
 class SplitRows(NamedTuple):
-    """The rows that she divides.
+    """The rows that the file divides.
 
     Attributes:
-        tables: Her tables of these rows.
-        tests: The scored rows, in the order in which the metric gets them: one array, or one for each of her folds.
-        given: The rows of the tables that she reads as the sides of the split.
+        tables: The tables of these rows.
+        tests: The scored rows, in the order in which the metric gets them: one array, or one for each fold.
+        given: The rows of the tables that the file reads as the sides of the split.
     """
 
     labels: Array
@@ -55,7 +55,7 @@ class RowFinder:
         scored: The number of each scored row among those. A cross-validation may have a row several times.
         folds: The fold of each scored row; empty without a cross-validation.
         is_split: Whether their split was seen.
-        test_side: The test rows as her model got them; None if that was not seen.
+        test_side: The test rows as the model got them; None if that was not seen.
         arrangement: Whether the rows are independent, in groups or in the order of time; None if that is not known.
     """
 
@@ -74,7 +74,7 @@ class RowFinder:
         self.folds = UNKNOWN
         if len(split.tests) > 1:
             self.folds = np.repeat(np.arange(len(split.tests)), list(map(len, split.tests)))
-        if self.is_out_of_fold:  # her metric gets the rows in their own order
+        if self.is_out_of_fold:  # the metric gets the rows in their own order
             order = self.scored.argsort()
             self.scored = self.scored[order]
             self.folds = self.folds[order]
@@ -82,7 +82,7 @@ class RowFinder:
 
     @property
     def is_out_of_fold(self) -> bool:
-        """Whether one call of her metric gets the predictions of all her folds."""
+        """Whether one call of the metric gets the predictions of all the folds."""
         main = self._main
         is_one_call = main.score.validation is None and main.candidate is not None and len(main.candidate.calls) == 1
         return is_one_call and len(self.split.tests) > 1
@@ -90,7 +90,7 @@ class RowFinder:
     def locate(self, tables: Tables, *, are_read: bool = False) -> LabelLayout:
         """Return where the divided rows and their labels are in some tables. Read ones are searched more closely."""
         layout = LabelLayout({}, [])
-        with suppress(Exception):  # her tables
+        with suppress(Exception):  # the user's tables
             layout = self._finder.locate(tables, may_be_computed=True)
         columns = [column for column in layout.columns if column.rows is not None]
         if are_read or not self.is_split:
@@ -102,7 +102,7 @@ class RowFinder:
 
 
 class ProbedRows:
-    """The scored rows that get false labels together: all, or those of one of her folds.
+    """The scored rows that get false labels together: all, or those of one of the file's folds.
 
     Attributes:
         places: Where they are among the scored rows.
@@ -134,7 +134,7 @@ class ProbedRows:
         number[self._rows] = np.arange(count)
         short = {path: table for path, table in tables.items() if length(table) == count}
         columns: list[HiddenColumn] = []
-        with suppress(Exception):  # her tables
+        with suppress(Exception):  # the user's tables
             finder = LabelFinder(self._alone.labels, np.arange(count), self._alone.tables, {})
             columns += finder.locate(short, may_be_computed=True).columns
         located = {column.path for column in columns}
@@ -187,7 +187,7 @@ def _alone(labels: Array, test: Side | None) -> SplitRows:
     tables = []
     if test is not None and len(test) == len(labels):
         tables = [test.features, test.given_labels]
-        with suppress(Exception):  # her frames
+        with suppress(Exception):  # the user's frames
             tables.append(test.columns if test.index is None else test.columns.set_axis(test.index))
     return SplitRows(labels, tables, [np.arange(len(labels))])
 
@@ -199,7 +199,7 @@ def _find_by_labels(tables: Tables, labels: Array) -> Iterator[HiddenColumn]:
     for path, table in tables.items():
         names = column_names(table)[:MAX_COLUMNS]
         for column in range(len(names)) or [None]:
-            with suppress(Exception):  # her values
+            with suppress(Exception):  # the user's values
                 values = read_column(table, column)
                 places = _places_of(_read_like(values, labels), labels)
                 if places is not None:
@@ -209,7 +209,7 @@ def _find_by_labels(tables: Tables, labels: Array) -> Iterator[HiddenColumn]:
 
 
 def _read_like(values: Array, labels: Array) -> Array:
-    """She may read numbers as text."""
+    """The file may read numbers as text."""
     if values.dtype.kind in "OTU" and labels.dtype.kind in "iuf" and values.ndim == 1:
         return np.asarray(pd.to_numeric(values.astype(object), errors="coerce"), float)
     return as_array(values)

@@ -96,13 +96,13 @@ class SplitRecord(NamedTuple):
 
 
 class MetricFacts(NamedTuple):
-    """Her metric.
+    """The file's metric.
 
     Attributes:
         best: None if it cannot be called again.
         samples: Its values for some made-up predictions; None where it takes none of that kind.
-        others: The names of her other metrics of the same model.
-        is_mean_of_folds: Whether her score is the mean of a cross-validation.
+        others: The names of the file's other metrics of the same model.
+        is_mean_of_folds: Whether the score is the mean of a cross-validation.
     """
 
     name: str = ""
@@ -120,7 +120,7 @@ class CodeFacts(NamedTuple):
         scoring: The statements that lead to the call of the metric.
         cuts: The statements that divide or drop rows, each with a hash of the rows that it gives.
         label_names: The variables and the column that have the labels.
-        own_metric: The name of her function, if that is the metric.
+        own_metric: The name of the user's function, if that is the metric.
         printed_as: A hash of each printed line that shows the score, without its numbers.
         other_lines: The same for the lines that show other numbers.
         model: The class of the scored model.

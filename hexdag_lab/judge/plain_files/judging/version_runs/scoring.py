@@ -57,11 +57,11 @@ class RunScore:
 
     @cached_property
     def read_tables(self) -> Tables:
-        """The tables that her readers have returned, by the key of the call."""
+        """The tables that the file's readers have returned, by the key of the call."""
         tables: dict[ValuePath, Any] = {}
         for result in self.checked.trace.results:
             if not result.is_own and result.moment.clock < self.main.score.moment.clock:
-                with suppress(Exception):  # her objects
+                with suppress(Exception):  # the user's objects
                     tables.update(tables_in(result.value.view(), (result.key,)))
         return tables
 
@@ -95,7 +95,7 @@ class RunScore:
 
     @property
     def has_unseeded_model(self) -> bool:
-        """Whether her code draws random numbers without a seed once the test rows are settled."""
+        """Whether the code draws random numbers without a seed once the test rows are settled."""
         return any(facts.draws_unseeded for facts in self.model_facts)
 
     def may_read_test_labels(self) -> bool:
@@ -110,7 +110,7 @@ class RunScore:
         nodes = [statement.node for statement in run.statements]
         tables = {path: table for name, value in run.variables.items() for path, table in tables_in(value, (name,))}
         holders = {column.path[0] for column in ProbedRows(self.rows, 0).locate(tables, only_test_tables=True).columns}
-        # A variable that she has changed or deleted since the split may have had them.
+        # A variable that the file has changed or deleted since the split may have had them.
         of_split = {name for node in nodes[: split + 1] for name in bound_by(node)}
         changed = {name for node in nodes[split + 1 :] for name in bound_by(node) | changed_by(node)}
         holders |= of_split & (changed | (of_split - run.variables.keys()))
@@ -119,7 +119,7 @@ class RunScore:
 
     @cached_property
     def scorer(self) -> Scorer | None:
-        """Her metric without its weights; None if it cannot be called again."""
+        """The metric without its weights; None if it cannot be called again."""
         main = self.main
         call = main.score.call
         if main.candidate is not None:
@@ -127,22 +127,22 @@ class RunScore:
         if call.own is None:
             keywords = {name: value for name, value in call.keywords.items() if name != WEIGHTS}
             return LibraryScorer(call.metric, keywords, main.position, call.units)
-        with suppress(Exception):  # her function
+        with suppress(Exception):  # the user's function
             scorer = OwnScorer(call.metric, "min", freeze_function(call.own, self._modules), main.position)
-            if main.score.validation is not None:  # her scorer says the direction
+            if main.score.validation is not None:  # the user's scorer says the direction
                 return scorer._replace(best="min" if call.is_negated else "max")
             return with_direction(scorer, main.labels, main.predictions, call.value)
         return None
 
     @cached_property
     def calls(self) -> list[SeenScore]:
-        """The calls of her metric that make the score."""
+        """The calls of the metric that make the score."""
         return [self.main.score] if self.main.candidate is None else self.main.candidate.calls
 
     def probed_rows(self) -> list[ProbedRows]:
         """Return the rows that get false labels, one run after the other.
 
-        Her last fold stands for all, unless her own code has a hand in what each predicts."""
+        The last fold stands for all, unless the user's own code has a hand in what each predicts."""
         folds = list(range(len(self.rows.split.tests)))[::-1]
         is_direct = all(call.model is not None and call.model.is_direct for call in self.calls)
         return [ProbedRows(self.rows, fold) for fold in folds[: 1 if is_direct else MAX_PROBED_FOLDS]]
@@ -186,7 +186,7 @@ class RunScore:
         scored = self.rows.scored
         arrangement = self.rows.arrangement
         groups = None if arrangement is None else arrangement.groups(scored)
-        if groups is None and len(np.unique(scored)) < len(scored):  # her folds score a row several times
+        if groups is None and len(np.unique(scored)) < len(scored):  # the file's folds score a row several times
             groups = scored
         test = identities.take(scored)._replace(folds=self.rows.folds, groups=UNKNOWN if groups is None else groups)
         if main.score.validation is not None and not fits_folds:
@@ -252,7 +252,7 @@ def _hash_columns(table: Any) -> Iterator[str]:
 
 
 def other_metrics(checked: CheckedRun, chosen: ScoreCandidate | None) -> list[ScoreCandidate]:
-    """Return the other metrics that her code calls for the same model."""
+    """Return the other metrics that the code calls for the same model."""
     if chosen is None:
         return []
     called = (candidate for candidate in checked.choice.candidates if not candidate.seen.call.is_implied)

@@ -1,1 +1,1 @@
-"""Keeps her code from her files: its process, the private copy of the first run, and the isolation of later ones."""
+"""Keeps user code from the real files: its process, the private copy of the first run, and later runs' isolation."""

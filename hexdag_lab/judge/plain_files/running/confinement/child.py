@@ -134,7 +134,7 @@ def cell_process(
             pickle.dump((enter, temporary.parent, imports.prologue), process.stdin, protocol=5)
             pickle.dump((work, arguments), process.stdin, protocol=5)
             process.stdin.flush()
-        del arguments  # they may hold her table
+        del arguments  # they may hold the user's table
         yield CellProcess(process, folder / "output")
 
 
@@ -163,7 +163,7 @@ def _end(process: subprocess.Popen[bytes] | Fork) -> None:
 def write_message(message: object, stream: IO[bytes]) -> None:
     """Write what `CellProcess.receive` reads."""
     pickler = pickle.Pickler(stream, protocol=5)
-    # Once her code has imported Dask, a refusal would take its traceback along, and no longer be plain.
+    # Once the user's code has imported Dask, a refusal would take its traceback along, and no longer be plain.
     pickler.dispatch_table = {kind: reduce for kind, reduce in copyreg.dispatch_table.items() if kind is not Refused}
     pickler.dump(message)
     stream.flush()

@@ -64,7 +64,7 @@ class ProjectCopier:
                 self._link(entry.path)
 
     def _entries(self, folder: str) -> list[os.DirEntry[str]]:
-        with suppress(OSError), os.scandir(folder) as entries:  # what she cannot list, her file cannot either
+        with suppress(OSError), os.scandir(folder) as entries:  # what the user cannot list, the file cannot either
             return [entry for entry in entries if entry.name not in self._left_out]
         return []
 

@@ -1,7 +1,7 @@
 """Copies what belongs to other users or groups, such as a team's folder, into the upper layer of an overlay.
 
-A user namespace maps only her own user and primary group. The kernel can neither copy up nor remove an entry with any
-other id (EOVERFLOW), so that has to be done before the mount.
+A user namespace maps only the caller's user and primary group. The kernel can neither copy up nor remove an entry with
+any other id (EOVERFLOW), so that has to be done before the mount.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class ForeignFiles:
         self._files_left = QUICK_ENTRIES
 
     def copy_up(self, lower: str, upper: Path, *, is_deep: bool) -> None:
-        """Copy the foreign folders, and the newest foreign files that she can change: a run replaces those.
+        """Copy the foreign folders, and the newest foreign files that the user can change: a run replaces those.
 
         Without `is_deep`, only the entries of `lower` itself count."""
         foreign = dict(self._foreign_entries(lower, is_deep=is_deep))
@@ -84,5 +84,5 @@ def _can_change(path: str, status: os.stat_result) -> bool:
 
 
 def _her_rights(path: str) -> int:
-    """The copy belongs to her, so its owner gets the rights that she has now."""
+    """The copy belongs to the user, so its owner gets the rights that the user has on the original."""
     return sum(bit for right, bit in _RIGHTS.items() if os.access(path, right))

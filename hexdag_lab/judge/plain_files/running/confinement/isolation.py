@@ -82,7 +82,7 @@ def isolate(sandbox: Sandbox | None, directory: str, code: str, can_confine: boo
 
 
 def seen_from(directory: str, sandbox: Sandbox | None) -> Sandbox | None:
-    """Return a sandbox for cells that run in `directory`. The owner has named its paths from her own."""
+    """Return a sandbox for cells that run in `directory`. The owner has named its paths from another directory."""
     here = str(Path.cwd())
     if sandbox is None or directory == here:
         return sandbox

@@ -101,7 +101,7 @@ def _open_real(overlays: Overlays) -> Iterator[tuple[str, int]]:
     sockets = [path for path in _socket_paths() if not _is_below_any(path, overlays.real)]
     for path in {*overlays.real, *sockets}:
         if _is_below_any(path, overlays.outside):
-            with suppress(OSError):  # it is gone, or not hers
+            with suppress(OSError):  # it is gone, or not the user's
                 yield path, os.open(path, os.O_PATH)
 
 

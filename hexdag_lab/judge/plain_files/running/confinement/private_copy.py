@@ -1,4 +1,4 @@
-"""The private copy of the owner's project, in which her file runs for the first time.
+"""The private copy of the owner's project, in which the file runs for the first time.
 
 - Git sees the history, but no remotes or hooks, and a commit changes only the copy. Later runs get the root, the branch
   and the commit's id, but no history.
@@ -29,7 +29,7 @@ from .overlay import Overlays, can_overlay, mount_overlays
 from .repositories import GIT, LOCATING_VARIABLES, Repository, repositories_in, without_history
 from .write_guard import has_landlock, restrict_writes
 
-#: A stand-in takes the place of her repository, and the lab's folder has its keys.
+#: A stand-in takes the place of the user's repository, and the lab's folder has its keys.
 LEFT_OUT = (GIT, ".hexdag")
 _PROJECT_MARKS = (".git", "pyproject.toml", "setup.py")
 #: Where libraries keep their downloads: the variable that names the folder, and its default.
@@ -58,7 +58,7 @@ class PrivateCopy(NamedTuple):
         kind: How the copy was made.
         root: The folder below which copied files have their twins; empty if they keep their paths.
         is_guarded: Whether compiled code and other programs cannot write outside the copy either.
-        git_files: The files that later runs get in place of her repositories, by absolute path.
+        git_files: The files that later runs get in place of the repositories, by absolute path.
     """
 
     kind: CopyKind
@@ -99,7 +99,7 @@ def project_folders(file: Path, directory: Path, code: str) -> tuple[str, ...]:
 
 
 def is_shared_folder(folder: Path) -> bool:
-    """Return whether a folder holds many projects, as her home does."""
+    """Return whether a folder holds many projects, as a home folder does."""
     return folder in (Path.home(), *Path.home().parents, Path(tempfile.gettempdir()).resolve())
 
 
@@ -182,7 +182,7 @@ def _repositories_above(directory: str) -> list[Repository]:
 
 
 def _object_views(stand_ins: Mapping[Path, Repository]) -> dict[str, str]:
-    """The overlay hides her objects with the rest of `.git`, so the stand-ins need another way to them."""
+    """The overlay hides the repository's objects with the rest of `.git`, so the stand-ins need another way to them."""
     views = {f"{folder}-objects": str(repository.common / "objects") for folder, repository in stand_ins.items()}
     for view in views:
         os.makedirs(view)
@@ -198,7 +198,7 @@ def _write_stand_ins(stand_ins: Mapping[Path, Repository], *, has_views: bool) -
 
 def _place_stand_ins(stand_ins: Mapping[Path, Repository], copy: PrivateCopy) -> None:
     for folder, repository in stand_ins.items():
-        with suppress(OSError):  # the twin of a large submodule is a link to hers, which the guard protects
+        with suppress(OSError):  # the twin of a large submodule is a link to the original, which the guard protects
             repository.place(folder, Path(copy.twin(str(repository.root))))
 
 

@@ -1,7 +1,7 @@
 """What the cells write in a later run, which the next fit must not find and the owner must not get.
 
-In a stand-in for her folders they write real files, which compiled code sees too. Elsewhere, as in /tmp, Python's own
-calls are diverted to private copies.
+In a stand-in for the user's folders they write real files, which compiled code sees too. Elsewhere, as in /tmp,
+Python's own calls are diverted to private copies.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class PrivateFiles:
         self.use(function, path, *args, **options)
 
     def remove(self, function: Callable[..., None], path: Any, *args: Any, **options: Any) -> None:
-        """Remove a file or a folder. One outside the stand-in, which her own runs have left, only seems to go."""
+        """Remove a file or a folder. One outside the stand-in, which earlier runs have left, only seems to go."""
         if self._needs_copy(path, options) and os.path.lexists(path):
             self._new_copy(os.path.abspath(path), keeps_content=False)
         else:
@@ -121,7 +121,7 @@ class PrivateFiles:
         return path
 
     def _needs_copy(self, path: Any, options: Mapping[str, Any]) -> bool:
-        """Without a stand-in her folders are real, and compiled code has to find them."""
+        """Without a stand-in the user's folders are real, and compiled code has to find them."""
         if not self._stand_in or not _is_path(path, options):
             return False
         absolute = os.path.abspath(path)
@@ -132,7 +132,7 @@ class PrivateFiles:
         return not self._is_in_stand_in(path) and not any(is_below(path, folder) for folder in own)
 
     def _is_allowed_repository(self, path: str) -> bool:
-        """Whether a file would cover a part of the `.git` that she has opened to the cells."""
+        """Whether a file would cover a part of the `.git` that the user has opened to the cells."""
         original = os.path.abspath(path).removeprefix(self._stand_in)
         return GIT in original.split(os.sep) and any(is_below(original, allowed) for allowed in self._allowed)
 

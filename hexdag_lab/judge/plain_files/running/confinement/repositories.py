@@ -1,7 +1,7 @@
-"""Stand-ins for her git repositories, which tell their root and their commit, and through which nothing changes hers.
+"""Stand-ins for the user's git repositories. They tell the root and the commit, and cannot change the originals.
 
-That of the first run borrows her objects, and has neither remotes nor hooks. That of the later runs has no history,
-because agents' code runs there, and her commits may hold the data with its labels.
+That of the first run borrows the repository's objects, and has neither remotes nor hooks. That of the later runs has no
+history, because agents' code runs there, and the commits may hold the data with its labels.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _SUBMODULE = re.compile(r"^\s*path\s*=\s*(.+?)\s*$", re.MULTILINE)
 
 
 class Repository(NamedTuple):
-    """A checkout of hers.
+    """One of the user's checkouts.
 
     Attributes:
         root: Its top folder.
@@ -43,7 +43,7 @@ class Repository(NamedTuple):
     common: Path
 
     def copy_to(self, folder: Path, objects: str) -> None:
-        """Write the stand-in of the first run. It finds her objects at the path `objects`."""
+        """Write the stand-in of the first run. It finds the repository's objects at the path `objects`."""
         (folder / "objects" / "info").mkdir(parents=True)
         (folder / "objects" / "info" / "alternates").write_bytes(os.fsencode(objects) + b"\n")
         for source, patterns in ((self.common, _OF_ALL_WORKTREES), (self.own, _OF_ONE_WORKTREE)):
@@ -79,7 +79,7 @@ def repositories_in(root: Path) -> Iterator[Repository]:
 def without_history(root: Path) -> dict[str, bytes]:
     """Return the files of a `.git` that knows only the branch, the commit's id and time, and its description.
 
-    Git takes a commit without files or parents in place of hers, so no object of hers is needed."""
+    Git takes a commit without files or parents in place of the real one, so no object of the repository is needed."""
     branch = _ask(root, "symbolic-ref", "HEAD")
     head = _ask(root, "rev-list", "-1", "--format=%ct", "HEAD")  # "commit ID", and the time on a second line
     commit, _, time = head.removeprefix("commit ").partition("\n")
@@ -134,4 +134,4 @@ def _copy(source: Path, target: Path) -> None:
     if source.is_dir():
         shutil.copytree(source, target)
     else:
-        shutil.copy2(source, target)  # git compares the time of the index with those of her files
+        shutil.copy2(source, target)  # git compares the time of the index with those of the files

@@ -1,1 +1,1 @@
-"""Runs her statements as a notebook would: magics, random generators, and variables that cross processes."""
+"""Runs the user's statements as a notebook would: magics, random generators, and variables that cross processes."""

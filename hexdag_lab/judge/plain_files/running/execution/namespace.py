@@ -80,7 +80,7 @@ class FrozenNames(NamedTuple):
     def thawed(self, *, copy: bool = True) -> Names:
         """Return the namespace, and continue where it was frozen. Without `copy`, this works only once."""
         buffers = [copied(buffer) if copy or not buffer.flags.writeable else buffer for buffer in self.buffers]
-        # Her functions refer to `names` as their globals, so the values are put into that very dict.
+        # The user's functions refer to `names` as their globals, so the values are put into that very dict.
         names, values = pickle.loads(self.data, buffers=buffers)
         names.update(values)
         enter(names)

@@ -47,7 +47,7 @@ def enter(names: Names, *, check_output: Callable[[str], None] | None = None) ->
             raise AttributeError(name)
         return names[name]
 
-    os.environ[INSIDE] = "1"  # also in a worker's sandbox, her `hx.check()` must not start another run
+    os.environ[INSIDE] = "1"  # also in a worker's sandbox, the user's `hx.check()` must not start another run
     names["__name__"] = "__main__"
     main = sys.modules["__main__"] = ModuleType("__main__")
     vars(main)["__getattr__"] = attribute
@@ -119,7 +119,7 @@ def attempt(statement: CellStatement, names: Names) -> BaseException | None:
 
 
 def close_figures() -> None:
-    """Close the figures that her code has opened."""
+    """Close the figures that the user's code has opened."""
     if pyplot := sys.modules.get("matplotlib.pyplot"):
         pyplot.close("all")
 

@@ -35,7 +35,7 @@ def shell_for(names: dict[str, Any]) -> CellShell:
 @cache
 def _start_shell() -> CellShell:
     support_old_matplotlib()
-    # It starts in a namespace of its own, so `In`, `Out` and `exit` never get into the pickles of hers.
+    # It starts in a namespace of its own, so `In`, `Out` and `exit` never get into the pickles of the user's variables.
     profile = tempfile.mkdtemp(prefix="ipython-")  # goes with the temporary folder of this process
     # A process has only one shell, and that of an attempt already has one, which records what is displayed.
     recorder = InteractiveShell.instance() if InteractiveShell.initialized() else None
@@ -101,7 +101,7 @@ class CellShell(InteractiveShell):
         """Run a line magic."""
         if not self._runs(magic_name, line, "line"):
             return None
-        self.user_ns["_dh"] = [Path.cwd()]  # `%cd` needs it, but it must not stay among her variables
+        self.user_ns["_dh"] = [Path.cwd()]  # `%cd` needs it, but it must not stay among the user's variables
         try:
             return super().run_line_magic(magic_name, line, _stack_depth + 1)
         except ModuleNotFoundError:
@@ -133,7 +133,7 @@ class CellShell(InteractiveShell):
     def _runs(self, name: str, line: str, kind: str) -> bool:
         if not RULES.runs_magic(name, line):
             return False
-        if self.find_magic(name, kind) is None:  # type: ignore[no-untyped-call]  # her own profile may define it
+        if self.find_magic(name, kind) is None:  # type: ignore[no-untyped-call]  # the user's own profile may define it
             mark = "%" if kind == "line" else "%%"
             RULES.pass_over(mark + name, "IPython has no such magic here")
             return False

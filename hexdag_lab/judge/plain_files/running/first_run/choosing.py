@@ -27,7 +27,7 @@ from .unfit import AS_NODES, in_objective, why_no_score
 
 
 class ScoreCandidate(NamedTuple):
-    """A metric on held-out labels. `calls` has one call, or one for each turn of her loop over folds."""
+    """A metric on held-out labels. `calls` has one call, or one for each turn of a loop over folds."""
 
     calls: list[SeenScore]
     position: int
@@ -42,7 +42,7 @@ class ScoreCandidate(NamedTuple):
 
     @property
     def value(self) -> float:
-        """The number that her file computes."""
+        """The number that the file computes."""
         return mean(score.call.score for score in self.calls)
 
     @property
@@ -103,7 +103,7 @@ class ScoreChoice:
             scored = ScoredLabels(of_last_turn, position, at_site)
             if (splitter := self._splitter(scored)) is not None:
                 matches.append((position, splitter))
-                # Perfect predictions look like labels too, so labels that are exactly hers come first.
+                # Perfect predictions look like labels too, so labels that are exactly those of the file come first.
                 if splitter.is_cross_validation or are_equal(splitter.labels[splitter.holdout.scored], scored.labels):
                     matches.reverse()
                     break
@@ -141,10 +141,10 @@ class ScoreChoice:
             return LibraryScorer(call.metric, keywords, position, call.units)
         try:
             frozen = freeze_function(call.own, self._modules)
-        except Exception as error:  # her objects
+        except Exception as error:  # the user's objects
             fix = "let it use only the labels and the predictions"
             raise Refused(f"{call.metric} cannot be pickled ({error})", rule="unpicklable", fix=fix) from None
-        if score.validation is not None:  # her scorer says the direction
+        if score.validation is not None:  # the user's scorer says the direction
             return OwnScorer(call.metric, "min" if call.is_negated else "max", frozen, position)
         scorer = OwnScorer(call.metric, "min", frozen, position)
         return with_direction(scorer, call.arguments[position], call.arguments[1 - position], call.value)
@@ -183,7 +183,7 @@ class ScoreChoice:
         return trace.models.shipped_as(scored, sizes)
 
     def _rank(self, candidate: ScoreCandidate) -> tuple[bool, ...]:
-        """A saved model comes before one that is used, and the model itself before a copy in her comparison."""
+        """A saved model comes before one that is used, and the model itself before a copy in a comparison."""
         is_saved = is_shipped = is_itself = False
         if candidate.seen.model is not None:
             state = candidate.seen.model.state
@@ -251,7 +251,7 @@ class ScoreChoice:
         return statement.first
 
     def _name_of(self, score: SeenScore) -> str:
-        """Its turn in her loop, with a number if that alone would choose another score of its cell and metric."""
+        """Its turn in a loop, with a number if that alone would choose another score of its cell and metric."""
         turn = _turn_of(score)
         alike = [
             other
@@ -278,7 +278,7 @@ class ScoreChoice:
     def _no_score(self, cell: int | None, metric: str) -> Exception:
         run = self._run
         if not self.candidates and (of_graph := as_living_graph(run.file)) is not None:
-            return of_graph  # its cells fail here for want of a kernel, which is not her mistake
+            return of_graph  # its cells fail here for want of a kernel, which is not the user's mistake
         failures = run.failures()
         if failures and (not self.candidates or run.file.number(run.statements[failures[0]]) <= (cell or 0)):
             return run.failed_cell(failures[0])
@@ -310,7 +310,7 @@ def _without_windows(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
 
 
 def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
-    """Her function replaces the metrics within it, unless it only returns one of scikit-learn's."""
+    """A custom function replaces the metrics within it, unless it only returns one of scikit-learn's."""
     dropped = set()
     for outer in (
         candidate for candidate in candidates if candidate.seen.call.own and candidate.seen.validation is None
@@ -328,7 +328,7 @@ def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
 
 
 def _is_slice_of(part: ScoreCandidate, whole: ScoreCandidate) -> bool:
-    """After her score, a loop may give the same metric for the test rows of each region or age."""
+    """After the score, a loop may give the same metric for the test rows of each region or age."""
     if not part.seen.route.names or whole.seen.route.names or part.seen.model is None:
         return False
     is_same_score = part.scorer.name == whole.scorer.name and _model_key(part) == _model_key(whole)

@@ -24,18 +24,18 @@ class FirstRun(NamedTuple):
     Attributes:
         model: The statement at which the model's code begins.
         end: The one after the score's cell.
-        arguments: The tables that her split gets.
+        arguments: The tables that the split gets.
         duplicates: The positions of the test rows that repeat a training row, if the plan warns of them.
-        snapshot: Her variables at the split; None if they were not frozen.
-        results: What readers and her functions have returned down to the score.
-        functions: The clocks at which each of her functions has started.
+        snapshot: The file's variables at the split; None if they were not frozen.
+        results: What readers and the user's functions have returned down to the score.
+        functions: The clocks at which each of the file's functions has started.
         clocks: The clock at which each statement has started.
         written_modules: The paths of the modules that the run has written itself.
-        module_paths: The path of each of her modules from her file's folder, by what tracebacks call it.
+        module_paths: The path of each of the user's modules from the file's folder, by what tracebacks call it.
         score: The moment of the score.
-        scored: The labels and the predictions of her holdout; None for a cross-validation.
+        scored: The labels and the predictions of the holdout; None for a cross-validation.
         scorers: The study's metric, and then the others that the file computes of the same predictions.
-        own_metric: Her function, if that is the metric.
+        own_metric: The user's function, if that is the metric.
         model_site: Where the scored estimator is made.
         resampling: A call above the split that has drawn its rows.
         settings: The content of the configuration files that it reads.
@@ -76,11 +76,11 @@ class FirstRun(NamedTuple):
 
     @property
     def is_nested(self) -> bool:
-        """Whether one statement, such as a loop or a call of her function, has both the split and the model."""
+        """Whether one statement, such as a loop or a function call, has both the split and the model."""
         return self.model <= self.splitter.last_statement
 
     def functions_between(self, start: int, end: int) -> set[tuple[str, str]]:
-        """Return her functions that have started between two clocks, each with its module's path or ""."""
+        """Return the user's functions that have started between two clocks, each with its module's path or ""."""
         started = (name for name, clocks in self.functions.items() if any(start <= clock < end for clock in clocks))
         return {(self.module_paths.get(file, ""), name) for file, name in started}
 

@@ -31,7 +31,7 @@ _FEATURES = ("X", "x", "data", "exog", "raw_documents")
 
 
 def _is_transformer(kind: type) -> bool:
-    """Her own class may lack `fit_transform`. A frame's `transform` is something else."""
+    """A user-defined class may lack `fit_transform`. A frame's `transform` is something else."""
     return hasattr(kind, "fit_transform") or (hasattr(kind, "fit") and hasattr(kind, "transform"))
 
 
@@ -100,7 +100,7 @@ class FlowRecorder:
         return self._take(features), self._take(labels)
 
     def _take(self, table: Any) -> Any:
-        with suppress(Exception):  # her objects
+        with suppress(Exception):  # the user's objects
             return self._flow.snapshots.take(table)
         return None
 

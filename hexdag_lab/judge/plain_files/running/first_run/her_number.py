@@ -1,4 +1,4 @@
-"""Checks that the study's scorer gives the number that her code has computed."""
+"""Checks that the study's scorer gives the number that the user's code has computed."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from hexdag_lab.judge.plain_files.running.tracing.watching import Pair
 
 from .choosing import ScoreCandidate
 
-TOLERANCE = 1e-4  #: relative; her code may compute in float32, or on other threads
+TOLERANCE = 1e-4  #: relative; the code may compute in float32, or on other threads
 NEGLIGIBLE = 1e-9
 REPRODUCED = passed("your_number", "The score was computed again, and is the same as your code's")
 
 
 class OtherNumber(NamedTuple):
-    """Her score, what the study's scorer gives in its place (NaN if it fails), and whether weights may be why."""
+    """The score, what the study's scorer gives in its place (NaN if it fails), and whether weights may be why."""
 
     hers: float
     ours: float
@@ -44,14 +44,14 @@ class OtherNumber(NamedTuple):
 
 
 def other_number(score: ScoreCandidate) -> OtherNumber | None:
-    """Return None if the study's scorer reproduces her score."""
+    """Return None if the study's scorer reproduces the file's score."""
     seen = score.seen
     has_weights = seen.call.has_weights
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")
             ours = _of_calls(score) if seen.validation is None else _of_folds(seen, score.scorer.load())
-    except Exception:  # her model, or her metric
+    except Exception:  # the user's model or metric
         ours = nan
     return None if ours is None else OtherNumber(score.value, ours, has_weights)
 
@@ -62,7 +62,7 @@ def are_close(hers: float, ours: float) -> bool:
 
 
 def _of_calls(score: ScoreCandidate) -> float | None:
-    """Return what the study's scorer gives for her predictions; None if that is her number."""
+    """Return what the study's scorer gives for the file's predictions; None if that is its number."""
     metric = score.scorer.load()
     arguments = (seen.call.arguments for seen in score.calls)
     ours = mean(metric(arrays[score.position], arrays[1 - score.position]) for arrays in arguments)
@@ -84,7 +84,7 @@ def _of_folds(seen: SeenScore, metric: MetricFunction) -> float | None:
     ours = score_fold(pairs[-1])
     if are_close(seen.call.units.convert(repeat.last_value), ours):
         return None
-    # A model without a seed scores otherwise each time, so her own call gets the same random numbers.
+    # A model without a seed scores otherwise each time, so the file's call gets the same random numbers.
     restore_generators(before)
     if are_close(seen.call.units.convert(repeat.her_score(pairs[-1])), ours):
         return None

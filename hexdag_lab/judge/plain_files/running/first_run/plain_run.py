@@ -58,7 +58,7 @@ _SUMMARIES = {"abs", "corr", "corrwith", "cov", "describe", "groupby", "mean", "
 
 
 class SplitSnapshot(NamedTuple):
-    """Her variables before a statement that divides rows, its working directory, and scikit-learn's settings."""
+    """The user's variables before a statement that divides rows, its working directory, and scikit-learn's settings."""
 
     names: FrozenNames
     directory: str
@@ -151,7 +151,7 @@ class PlainRun:
         return self.trace.waits
 
     def release(self) -> None:
-        """Free her tables, and the copies of them."""
+        """Free the tables, and the copies of them."""
         for tables in (self._names, self.snapshots, self.trace.divisions, self.trace.selections, self.trace.results):
             tables.clear()
         self.trace.flow.clear()
@@ -218,7 +218,7 @@ class PlainRun:
 
     @property
     def variables(self) -> Names:
-        """Her global variables at the end of the run."""
+        """The global variables at the end of the run."""
         return {name: value for name, value in self._names.items() if not name.startswith("_")}
 
     @property

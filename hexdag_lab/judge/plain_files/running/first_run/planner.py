@@ -51,7 +51,7 @@ MIN_DUPLICATE_SHARE = 0.005  #: of the test rows; honest tables have a few equal
 
 
 class PlanDraft(NamedTuple):
-    """The plan as far as the first run tells it. Her own objects are only in the pickle of the `FirstRun`.
+    """The plan as far as the first run tells it. The user's own objects are only in the pickle of the `FirstRun`.
 
     Attributes:
         reads: The data files and modules that have led to the score.
@@ -111,7 +111,7 @@ class Planner:
     def _plan(self, other: OtherNumber | None) -> FilePlan:
         run, score = self._run, self._score
         chosen = self._choice.describe(score)
-        # A long list shows only its end, where the other metrics of her model belong.
+        # A long list shows only its end, where the other metrics of the model belong.
         candidates = sorted(self._choice.candidates, key=score.has_same_predictions)
         others = (self._choice.describe(other) for other in candidates if other is not score)
         is_script = not is_notebook(self._file.name)
@@ -166,7 +166,7 @@ class Planner:
     # -- for the later runs
 
     def program(self) -> FileProgram:
-        """Return her code as later runs get it."""
+        """Return the user's code as later runs get it."""
         run = self._run
         everything = self._file.statements()
         broken = {run.statements[index].cell for index in run.failures()}
@@ -226,7 +226,7 @@ class Planner:
         return self._file._replace(texts={1: "".join(lines)})
 
     def _anchor(self, index: int) -> int:
-        """The cell or line of a statement, or the first line of the block that she lets change around it."""
+        """The cell or line of a statement, or the first line of the block that may change around it."""
         number = self._file.number(self._run.statements[index])
         asked = self._request.cells
         if asked is not None and not is_notebook(self._file.name) and asked[0] <= number <= asked[1]:
@@ -235,7 +235,7 @@ class Planner:
 
     def _match(self) -> ScoreMatch:
         run, score = self._run, self._score
-        # Her cross-validation gets only one fold, but her backtest runs to its end.
+        # The file's cross-validation gets only one fold, but its backtest runs to its end.
         is_backtest = self._splitter.deal(self._splitter.holdout).backtest is not None
         first = score.seen if is_backtest else score.calls[0]
         cell = self._anchor(self._scoring if is_notebook(self._file.name) else self._model.start)
@@ -257,7 +257,7 @@ class Planner:
         match = self._match()
         counted = {score.moment.statement for score in run.trace.scores if score.route == match.route}
         needed = {self._scoring, self._split.statement, *(result.written_by for result in run.trace.results)}
-        # A read is replayed only as often as she makes it, so a skipped one would be left for changed code.
+        # A read is replayed only as often as the file makes it, so a skipped one would be left for changed code.
         needed |= {result.moment.statement for result in run.trace.results if not result.is_own}
         needed |= {index for index in counted if self._file.number(run.statements[index]) >= match.cell}
         for index, key in enumerate(statement_keys(run.statements[: self._model.stop])):
@@ -342,7 +342,7 @@ class Planner:
         return list(dict.fromkeys(reads))
 
     def _import_names(self) -> Iterator[str]:
-        """The names that may be modules among those that her code imports down to the score."""
+        """The names that may be modules among those that the code imports down to the score."""
         yield from ("sklearn.metrics", "sklearn.model_selection")
         trees: list[ast.AST] = [statement.node for statement in self._run.statements[: self._model.stop]]
         for module in self._modules.values():
@@ -356,7 +356,7 @@ class Planner:
 
 
 def split_tables(trace: Trace, splitter: Splitter) -> list[Any]:
-    """Return the tables that her split has got."""
+    """Return the tables that the split has got."""
     split = splitter.moment
     of_division = (division.arrays for division in trace.divisions if division.moment is split)
     of_selection = ([selection.table] for selection in trace.selections if selection.moment is split)

@@ -70,10 +70,10 @@ _OWN_EVALUATION = re.compile(r"cv|evaluate|backtesting\w*|cross_validation|compa
 
 
 class Recorder(CodeFollower):
-    """Makes each call as she wrote it, and notes what matters.
+    """Makes each call as it is written, and notes what matters.
 
     Args:
-        root: The folder below which this process has the twins of her folders.
+        root: The folder below which this process has the twins of the user's folders.
         before_split: Is called before rows are divided.
         writer_of: Returns the statement of this run that has written a path.
 
@@ -157,7 +157,7 @@ class Recorder(CodeFollower):
         return super().library_handler(module, name)
 
     def on_function(self, file: str, name: str) -> None:
-        """Note when her function starts."""
+        """Note when a user-defined function starts."""
         self.trace.functions.setdefault((file, name), set()).add(self._clock)
 
     # -- waiting for a person
@@ -195,7 +195,7 @@ class Recorder(CodeFollower):
         return result
 
     def on_own_function(self, call: OwnerCall) -> Any:
-        """Note what her function saves, and keep a copy of a table that it returns."""
+        """Note what a user-defined function saves, and keep a copy of a table that it returns."""
         return self.trace.models.calling_hers(call, self.statement, partial(self._keep_result, call))
 
     def _keep_result(self, call: OwnerCall) -> Any:
@@ -259,7 +259,7 @@ class Recorder(CodeFollower):
         return division
 
     def deal(self, division: Division, pairs: Iterable[Pair]) -> Iterable[Pair]:
-        """Return the pairs of rows that her code gets: here, her own."""
+        """Return the pairs of rows that the user's code gets: here, the original ones."""
         return pairs
 
     def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
@@ -269,7 +269,7 @@ class Recorder(CodeFollower):
         return division.pairs[0]
 
     def on_splitter(self, call: OwnerCall) -> Any:
-        """Note the pairs that she takes from a splitter."""
+        """Note the pairs that the file takes from a splitter."""
         arrays = call.split_arrays()
         name = type(call.receiver).__name__
         division = self._divide("splitter", name, arrays, call.receiver, call.argument(2, "groups"))
@@ -293,7 +293,7 @@ class Recorder(CodeFollower):
         has_key = any(len(key.values) == count for key in self.trace.keys)
         splits = [division for division in self.trace.divisions if division.kind == "call"]
         has_numbers = any(division.rows == count for division in splits)
-        # Freezing her variables takes time, and most subscripts only filter.
+        # Freezing the user's variables takes time, and most subscripts only filter.
         has_split_table = any(getattr(split.arrays[0], "ndim", 1) > 1 and split.rows >= count for split in splits)
         nearby = []
         if (is_head_or_tail or has_key or has_numbers) and not has_split_table:
@@ -427,7 +427,7 @@ class Recorder(CodeFollower):
         self.trace.lost_scores[kind] = self.statement, CallSite(*site)
 
     def on_root(self, value: Any) -> None:
-        """Let an error whose root she takes, also in a later cell, be that root."""
+        """Let an error whose root the file takes, also in a later cell, be that root."""
         if not isinstance(value, float | np.floating | np.ndarray) or np.size(value) > MAX_SCORES_AT_SITE:
             return
         for score in self.trace.scores[-MAX_SCORES_AT_SITE:]:

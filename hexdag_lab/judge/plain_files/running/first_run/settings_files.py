@@ -24,7 +24,7 @@ def settings_in(
 ) -> dict[str, bytes]:
     """Return the content of such files among those that were read, without secrets, by path.
 
-    A stand-in for her repository comes with them, so that her code finds its root and its commit."""
+    A stand-in for the user's repository comes with them, so that the code finds its root and its commit."""
     replayed = {Path(result.source).name for result in results if result.is_opened or "read" in result.key.function}
     contents = dict(copy.git_files)
     for path, kind in reads:

@@ -1,4 +1,4 @@
-"""What the plan says of the model that she ships: its name, its label, and how it relates to the scored one."""
+"""What the plan says of the model that the user ships: its name, its label, and how it relates to the scored one."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ class ShippedModel:
 
     @property
     def is_saved(self) -> bool:
-        """Whether she saves the scored model, or a copy."""
+        """Whether the file saves the scored model, or a copy."""
         return bool(self._saves)
 
     @property
     def name(self) -> str:
-        """What she calls it where she saves or uses it, or else where she scores it."""
+        """name: What the file calls it where it is saved or used, or else where it is scored."""
         return "" if self._scored is None else model_name(self._choice, self._scored.state)
 
     def saved_models(self) -> tuple[SavedModel, ...]:
@@ -55,7 +55,7 @@ class ShippedModel:
         )
 
     def findings(self) -> Iterator[Finding]:
-        """Yield what she should know before a search that may not reach what she saves."""
+        """Yield what the user should know before a search that may not reach the saved model."""
         if self._scored is None:
             return
         scored = self._scored.state
@@ -63,7 +63,7 @@ class ShippedModel:
         of_scored = {save.site for save in self._saves if not save.target} | {save.target for save in self._saves}
         others = [save for save in self._models.saves if (save.target or save.site) not in of_scored]
         if others and not self._saves:
-            # Any gain would be measured from a model that she does not ship.
+            # Any gain would be measured from a model that the user does not ship.
             yield replace(self._not_scored(others[-1], scored), effect="leak")
         elif others:
             names = listed(list(dict.fromkeys(map(_describe, others))), most=5)
@@ -101,7 +101,7 @@ def _describe(save: SeenSave) -> str:
 
 
 def model_name(choice: ScoreChoice, scored: ModelState) -> str:
-    """Return what she calls a model where she saves or uses it, or else where she scores it."""
+    """Return what the file calls a model where it is saved or used, or else where it is scored."""
     states = [*reversed(choice.shipped_as(scored)), scored]
     return next((state.name for state in states if state.variable), states[0].name)
 
@@ -118,7 +118,7 @@ def name_labels(labels: Array, tables: list[Any], variables: dict[str, Any]) -> 
 
 
 def _label_names(labels: Array, tables: list[Any], variables: dict[str, Any]) -> Iterator[str]:
-    # Her labels come before a feature that is their twin.
+    # The file's labels come before a feature that is their twin.
     for table in sorted(tables, key=lambda table: not isinstance(table, pd.Series)):
         if isinstance(table, pd.Series):
             if isinstance(table.name, str) and columns_like(table, labels):

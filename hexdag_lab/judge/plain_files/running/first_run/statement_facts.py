@@ -50,7 +50,7 @@ class StatementFacts:
         makes_data: Whether it binds or changes a table.
         has_run: False if it was left out.
         draws: Whether it draws random numbers from a global generator, or from one in a variable.
-        drawn_from: The states before it, if it draws from a global generator that she has not seeded.
+        drawn_from: The states before it, if it draws from a global generator that the file has not seeded.
         side: None unless later runs may skip it.
         files: What it has read and written.
     """
@@ -69,7 +69,7 @@ class StatementFacts:
 
     @property
     def draws_unseeded(self) -> bool:
-        """Whether it draws from a global generator that she has not seeded."""
+        """Whether it draws from a global generator that the file has not seeded."""
         return self.drawn_from is not None
 
 
@@ -82,7 +82,7 @@ def observing(node: ast.stmt, names: Names, facts: StatementFacts) -> Iterator[N
     facts.lengths = set(map(length, values.values()))
     facts.shows = shows(node, names)
     tables = {name: value for name, value in values.items() if has_table(value)}
-    # What her own functions do to their arguments cannot be read from this statement.
+    # What the user's own functions do to their arguments cannot be read from this statement.
     runs_her_code = any(map(_is_her_code, values.values()))
     sample = _sample(tables) if runs_her_code else None
     identities = {name: id(value) for name, value in names.items()}
@@ -114,7 +114,7 @@ def _sample(values: dict[str, Any]) -> list[object]:
     samples: list[object] = []
     for _, table in tables_in(values):
         rows = np.linspace(0, length(table) - 1, SAMPLE_ROWS).astype(int)
-        with suppress(Exception):  # her objects
+        with suppress(Exception):  # the user's objects
             samples.append((length(table), digest_tables(take(table, rows))))
     return samples
 

@@ -1,7 +1,7 @@
 """Says why a file has no score that a study can improve.
 
-A random split in place of hers may put a group or a period on both sides, where a model that memorises rows looks
-better. So no advice leads to one without that condition.
+A random split in place of the file's own may put a group or a period on both sides, where a model that memorises rows
+looks better. So no advice leads to one without that condition.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Follows her backtest in a later run: gives each turn the fold's past, and collects the forecasts of its windows."""
+"""Follows a backtest in a later run: gives each turn the fold's past, and collects the forecasts of its windows."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MAX_KEPT_FITS = 8
 
 
 class BacktestReplay:
-    """The state of her loop in one run."""
+    """The state of the user's loop in one run."""
 
     def __init__(self, dealt: DealtBacktest, rows: int) -> None:
         self._dealt = dealt
@@ -45,11 +45,11 @@ class BacktestReplay:
 
     @property
     def is_changed(self) -> bool:
-        """Whether the loop has other training rows than hers, or has scored another number of rows."""
+        """Whether the loop has other training rows than the original, or has scored another number of rows."""
         return self._seen_pasts != self._pasts or self._scored_rows not in (None, self._dealt.rows)
 
     def note_score(self, route: object, labels: Array, predictions: Array) -> None:
-        """Note a call of her metric."""
+        """Note a call of the metric."""
         self._scores.setdefault(route, []).append((labels, predictions))
 
     def of_fold(self, route: object) -> tuple[Array, Array] | None:
@@ -67,7 +67,7 @@ class BacktestReplay:
     def fit_once(self, call: OwnerCall, fit: Callable[[], Any]) -> Any:
         """Fit a model, or copy the state of an equal one that was fitted on the same rows.
 
-        Her later turns all get the fold's past. Without this, each fold would take as long as her whole backtest."""
+        The later turns all get the fold's past. Without this, each fold would take as long as the whole backtest."""
         key = _key_of_fit(call)
         if key in self._fits:
             for step, state in zip(_steps_of(call.receiver), self._fits[key], strict=True):
@@ -88,7 +88,7 @@ def _key_of_fit(call: OwnerCall) -> object:
     from sklearn.base import BaseEstimator, clone
 
     model = call.receiver
-    with suppress(Exception):  # her model or her arguments cannot be copied
+    with suppress(Exception):  # the user's model or its arguments cannot be copied
         is_warm = any(value for name, value in model.get_params().items() if name.endswith("warm_start"))
         if isinstance(model, BaseEstimator) and not is_warm:
             return call.site, pickle.dumps(clone(model)), digest_tables(call.args, call.keywords)
@@ -96,7 +96,7 @@ def _key_of_fit(call: OwnerCall) -> object:
 
 
 def _steps_of(model: Any) -> Iterator[Any]:
-    """Yield the estimators that a fit changes. A pipeline fits its steps in place, and her variables may hold them."""
+    """Yield the estimators that a fit changes. A pipeline fits its steps in place, and variables may hold them."""
     if not hasattr(type(model), "named_steps"):
         yield model
         return

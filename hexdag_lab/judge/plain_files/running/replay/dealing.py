@@ -1,4 +1,4 @@
-"""`Dealer`: in a later run, gives her readers the recorded tables with hidden labels, and her split the dealt rows."""
+"""`Dealer`: in a later run, gives the readers the recorded tables with hidden labels, and the split the dealt rows."""
 
 from __future__ import annotations
 
@@ -51,18 +51,18 @@ class Dealer(CodeFollower):
     """Follows one fit.
 
     Args:
-        root: The folder below which this process has the twins of her folders.
-        seed: For the generators that she has not seeded, from the split on; None to go on as in the first run.
+        root: The folder below which this process has the twins of the user's folders.
+        seed: For the generators that the file has not seeded, from the split on; None to go on as in the first run.
 
     Attributes:
-        dealt_at: The time at which her code has first got the rows; None until then.
-        other_options: Those of a split of all rows that is not hers.
+        dealt_at: The time at which the code has first got the rows; None until then.
+        other_options: Those of a split of all rows that is not the original one.
         times_read: How often each read was asked for, unless it has found a file of this run.
         loaded: The names of the files that readers were asked for, apart from the recorded reads.
-        backtest: Follows her loop over windows of time; None if she has none.
+        backtest: Follows the user's loop over windows of time; None if there is none.
     """
 
-    deals = True  #: False lets her own split run
+    deals = True  #: False lets the original split run
 
     def __init__(self, program: FileProgram, start: Start, fit: DealtFit, root: str, seed: int | None = None) -> None:
         super().__init__()
@@ -214,7 +214,7 @@ class Dealer(CodeFollower):
         return ClosedFile(file)
 
     def _on_database(self, call: OwnerCall) -> Any:
-        """Her recorded queries need a connection, but no rows."""
+        """The recorded queries need a connection, but no rows."""
         if any(key.function.startswith("read_sql") for key in self.start.reads):
             return call.function(":memory:")
         return call.run()
@@ -240,9 +240,9 @@ class Dealer(CodeFollower):
             replace_labels(filter(is_table, arrays), self._deal.scored, self.fit.in_table, self.fit.labels)
 
     def hide_at_split(self, arrays: list[Any]) -> None:
-        """Hide the labels in the arguments of her split, and in the variables that her code has there."""
+        """Hide the labels in the arguments of the split, and in the variables that the code has there."""
         for number in {patch.path[1] for patch in self._patches if patch.path[0] == ARGUMENTS}:
-            arrays[number] = copy.deepcopy(arrays[number])  # it may be a view of her features
+            arrays[number] = copy.deepcopy(arrays[number])  # it may be a view of the features
         self.patch(ARGUMENTS, arrays)
         if self.start.split_digest:
             self.patch(VARIABLES, her_variables())
@@ -255,7 +255,7 @@ class Dealer(CodeFollower):
         self.dealt_at = self.dealt_at or time.perf_counter()
 
     def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
-        """Return the dealt rows. Her split runs too, so that the random generators move on as they do for her."""
+        """Return the dealt rows. The file's split runs too, so that the random generators move on as in a plain run."""
         rows = length(arrays[0]) or len(arrays[0])
         is_hers = rows == self._deal.rows and rows in self._deal.cuts
         if is_hers:
@@ -264,7 +264,7 @@ class Dealer(CodeFollower):
         pair = {**recorded, **self._deal.cuts}.get(rows) if self.deals else None
         try:
             hers: Pair = split()
-        except ValueError:  # a fold is too small for her second split, or to stratify
+        except ValueError:  # a fold is too small for the file's second split, or to stratify
             if pair is None:
                 raise
         if is_hers:
@@ -272,7 +272,7 @@ class Dealer(CodeFollower):
         return pair or hers
 
     def on_splitter(self, call: OwnerCall) -> Any:
-        """Let her splitter yield the dealt rows."""
+        """Let the file's splitter yield the dealt rows."""
         arrays = call.split_arrays()
         if self._deal.pairs == "hers" or length(arrays[0]) != self._deal.rows:
             return call.run()
@@ -288,13 +288,13 @@ class Dealer(CodeFollower):
             yield (self._deal.train.copy(), self._deal.scored.copy()) if self.deals else pair
 
     def note_first_fold(self, splitter: Any, pair: Pair | None) -> None:
-        """Note that her splitter has run. Hidden labels may change its folds, so only her own run compares them."""
+        """Note that the splitter has run. Hidden labels may change its folds, so only a plain run compares them."""
         hers = self._deal.her_fold
         if self.deals or hers is None or (pair is not None and np.array_equal(pair[1], hers)):
             self._note_dealt(splitter)
 
     def select(self, site: RawSite, source: Any, key: Any) -> Any:
-        """Give a subscript of her training or test rows the dealt ones."""
+        """Give a subscript of the training or test rows the dealt ones."""
         selected = selected_rows(source, key) if self._deal.swaps or self.backtest else None
         if selected is None or length(selected[0]) != self._deal.rows:
             return source[key]
@@ -302,7 +302,7 @@ class Dealer(CodeFollower):
         if turn is not None:
             self.meet([selected[0]], {})
             self._note_dealt()
-            # Code outside her loop may take the first past too, and that has no label of any fold.
+            # Code outside the loop may take the first past too, and that has no label of any fold.
             return select_instead(source, key, self._deal.train) if self.deals and turn else source[key]
         for hers, dealt in self._deal.swaps:
             if np.array_equal(selected[1], hers):
@@ -312,15 +312,15 @@ class Dealer(CodeFollower):
         return source[key]
 
     def on_plot(self, call: OwnerCall) -> Any:
-        """Draw nothing, unless her code uses the result."""
+        """Draw nothing, unless the code uses the result."""
         return None if self.deals and self.start.skips and call.site.is_statement else call.run()
 
 
 def is_tracking(module: str, name: str) -> bool:
-    """Return whether a function logs to a tracker. Our scores must not reach her server, and logging is slow."""
+    """Return whether a function logs to a tracker. Our scores must not reach the user's server, and logging is slow."""
     return package_of(module) in TRACKERS and _TRACKING_CALL.fullmatch(name) is not None
 
 
 def skip_unused_call(call: OwnerCall) -> Any:
-    """Make a call only if her code uses its result."""
+    """Make a call only if the code uses its result."""
     return None if call.site.is_statement else call.run()

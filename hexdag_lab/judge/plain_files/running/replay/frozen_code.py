@@ -1,4 +1,4 @@
-"""The code that must stay although it stands in a cell or module that may change, such as her own metric."""
+"""The code that must stay although it stands in a cell or module that may change, such as a custom metric."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.dag.code.syntax import Function, ImportStatement
 
 Bodies = Mapping[str, Sequence[ast.stmt]]
-"""The top-level statements of each module by its path, and those of her file as ""."""
+"""The top-level statements of each module by its path, and those of the file as ""."""
 
 
 class FrozenBody(NamedTuple):

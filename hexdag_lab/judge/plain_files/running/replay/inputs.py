@@ -13,10 +13,10 @@ from .program import DealtFit, FileProgram, Start
 
 
 class TableView(NamedTuple):
-    """The read that gives her table, the training rows, and the columns that the unchanged code does not use.
+    """The read that gives the table, the training rows, and the columns that the unchanged code does not use.
 
     Attributes:
-        fit_number: Which of her calls of `fit` makes the scored model.
+        fit_number: Which of the file's calls of `fit` makes the scored model.
         groups: The group, or the block of time, of each training row.
     """
 
@@ -30,7 +30,7 @@ class TableView(NamedTuple):
 
 
 class ProgramInput(NamedTuple):
-    """Her code and her data, once for all fits. The holdout's labels are hidden in it.
+    """The user's code and data, once for all fits. The holdout's labels are hidden in it.
 
     Attributes:
         starts: The earliest start, and perhaps a quicker one at the split.
@@ -44,7 +44,7 @@ class ProgramInput(NamedTuple):
 
 
 class FitsInput(NamedTuple):
-    """Some fits, and what her unchanged code predicts in each.
+    """Some fits, and what the unchanged code predicts in each.
 
     Attributes:
         start: The start of these fits, if that of the program lacks something.
@@ -73,15 +73,15 @@ class LeaksInput(NamedTuple):
     """What the checks of a proposal know in advance.
 
     Attributes:
-        own_leak: Why no change of her file can be checked; else "".
+        own_leak: Why no change of the file can be checked; else "".
         too_short: Why the holdout cannot establish a gain; else "".
         sources: The files, data sets and functions that can give the true labels.
-        unchanged: Her text of the code that may change.
-        loaded: The sources that her unchanged code opens.
+        unchanged: The text of the code that may change.
+        loaded: The sources that the unchanged code opens.
         hidden: The columns that tell the label.
         compared: For each reshuffled fit, which of the holdout's predictions and which of its own must agree.
         labels: The true labels of the holdout.
-        predictions: What her unchanged code predicts for it.
+        predictions: What the unchanged code predicts for it.
         duplicates: The positions of the test rows that repeat a training row, if the plan warns of them.
         lacks_other_level: Whether no run can give the test labels another mean, as the user's code does not stand that.
     """

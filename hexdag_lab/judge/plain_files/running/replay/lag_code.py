@@ -1,4 +1,4 @@
-"""The code of her lags of the label, which a change must keep as it is."""
+"""The code of the file's lags of the label, which a change must keep as it is."""
 
 from __future__ import annotations
 

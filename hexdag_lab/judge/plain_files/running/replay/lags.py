@@ -1,8 +1,8 @@
-"""Gives her lags their true values in the scored rows, although they are computed from hidden labels.
+"""Gives the user's lags their true values in the scored rows, although they are computed from hidden labels.
 
-A forecast for day 9 may know the label of day 8. With days 8 and 9 scored, `sales.shift(1)` runs as she wrote it, and
-its result then gets the recorded values for these two days. So no code has the true column, and a lag that she has not
-written gets false labels.
+A forecast for day 9 may know the label of day 8. With days 8 and 9 scored, `sales.shift(1)` runs as it is written, and
+its result then gets the recorded values for these two days. So no code has the true column, and a lag that the original
+file lacks gets false labels.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class LagCalls:
 
     def run(self, call: OwnerCall) -> Any:
         """Make a call, and return its result."""
-        if self._is_within:  # `transform` calls her function for each group, and its own result has them all
+        if self._is_within:  # `transform` calls the user's function for each group, and its own result has them all
             return call.run()
         self._is_within = True
         try:

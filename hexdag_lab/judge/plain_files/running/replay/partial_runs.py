@@ -21,7 +21,7 @@ class InputProbe(ProgramReplay):
 
     Attributes:
         call: That call.
-        features: What the last step of her pipeline would get.
+        features: What the last step of the pipeline would get.
     """
 
     fit_number: int | None = None
@@ -92,7 +92,7 @@ class ColumnProbe:
         probe = self._probe(columns)
         try:
             return probe.digest() != self.digest
-        except Exception:  # her code cannot do without their order
+        except Exception:  # the code cannot do without their order
             return True
         finally:
             probe.release()
@@ -104,7 +104,7 @@ class Inspection(ProgramReplay):
     _local_names: Names | None = None
 
     def variables(self) -> Names:
-        """Run, and return what her code has there."""
+        """Run, and return what the code has there."""
         self.run()
         self.names.update(self._local_names or {})
         return self.names

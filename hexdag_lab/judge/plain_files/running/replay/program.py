@@ -1,4 +1,4 @@
-"""What a study stores of her file: the `FileProgram`, the `Start`s from which it can run, and its `DealtFit`s.
+"""What a study stores of the user's file: the `FileProgram`, the `Start`s from which it can run, and its `DealtFit`s.
 
 Stores hold these records by name, so a new field needs a default. Any other change needs a new `VERSION`.
 """
@@ -34,7 +34,7 @@ NAMES, ARGUMENTS, VARIABLES = "names", "arguments", "variables"
 
 
 class ScoreMatch(NamedTuple):
-    """How her score is known in changed code.
+    """How the file's score is known in changed code.
 
     Attributes:
         keywords: Those of the metric, as text.
@@ -67,7 +67,7 @@ class SideStatement(NamedTuple):
 
 
 class SavedModel(NamedTuple):
-    """A model that her unchanged file saves or logs.
+    """A model that the unchanged file saves or logs.
 
     Attributes:
         name: Its variable, or else its class.
@@ -83,25 +83,25 @@ class SavedModel(NamedTuple):
 
 
 class FileProgram(NamedTuple):
-    """Her code, and what is known of it.
+    """The user's code, and what is known of it.
 
     Attributes:
-        file: Her file. The code above the split and below the score has no secrets.
+        file: The user's file. The code above the split and below the score has no secrets.
         directory: The working directory at the split.
-        copy_root: The folder below which the first run had the twins of her folders.
+        copy_root: The folder below which the first run had the twins of the user's folders.
         blocks: The unchanged text of the cells that may change.
         model_cell: The cell, or the line, at which the model's code begins.
         later: The number of statements below the score's cell.
         generators: The states of the random generators at the split.
-        cuts: What her earlier calls of `train_test_split` gave, which hidden labels must not change.
+        cuts: What the file's earlier calls of `train_test_split` gave, which hidden labels must not change.
         side_statements: By `statement_keys`.
         excused: The statements that fail anyway, as `ast.dump` writes them.
         omitted: Those that are not even tried.
         packages: The installed modules that it needs.
         folders: The folders that it makes above the split.
-        sandbox: What she has allowed it; None for everything.
-        is_score_direct: Whether her metric gets the predictions of one model as they are.
-        lags: The code of her lags of the label, which must stay.
+        sandbox: What the user has allowed it; None for everything.
+        is_score_direct: Whether the metric gets the predictions of one model as they are.
+        lags: The code of the file's lags of the label, which must stay.
         unscored: The lines whose scores do not count, because a tidied change repeats them for the new model.
         package: That of a script which runs as a module; else empty.
     """
@@ -133,7 +133,7 @@ class FileProgram(NamedTuple):
     package: str = ""
 
     def all_text(self) -> str:
-        """Return the text of her file and her modules."""
+        """Return the text of the user's file and modules."""
         return "\n".join([*self.file.texts.values(), *self.module_texts()])
 
     def module_texts(self) -> list[str]:
@@ -141,7 +141,7 @@ class FileProgram(NamedTuple):
         return [module.text for module in self.modules.values()]
 
     def edit(self, texts: Mapping[int, str], files: Mapping[str, str]) -> EditedProgram:
-        """Return her code with other text in some cells and modules."""
+        """Return the user's code with other text in some cells and modules."""
         texts = {**self.blocks, **texts}
         modules = {
             name: module._replace(text=files.get(module.path, module.text)) for name, module in self.modules.items()
@@ -188,9 +188,9 @@ class RecordedRead(NamedTuple):
     """What a call gets in place of running.
 
     Attributes:
-        times: How often her own run has made it.
-        opened: The name of the file that she opens for it; else "".
-        is_generated: Whether her code writes that file, so that changed code may write another.
+        times: How often the first run has made it.
+        opened: The name of the file that the code opens for it; else "".
+        is_generated: Whether the code writes that file, so that changed code may write another.
         generators: The states of the random generators after it.
     """
 
@@ -204,14 +204,14 @@ class RecordedRead(NamedTuple):
 
 
 class Start(NamedTuple):
-    """A point from which her program can run without her files: its top, or a statement at its split.
+    """A point from which the user's program can run without its files: its top, or a statement at its split.
 
     Attributes:
         statement: The index of the first statement that runs.
         names: The variables there; None at the top.
-        files: The content of her configuration files, by absolute path.
+        files: The content of the configuration files, by absolute path.
         rows: For each table in the names and reads, the number that its rows have among those that are split.
-        dropped: The variables that are deleted after the split, because her code needs them no longer.
+        dropped: The variables that are deleted after the split, because the code needs them no longer.
         lacking: The variables from above that the code below the split does not get.
         open_code: The definitions and modules above that may change without the code above running again.
         split_digest: A hash of what reaches the split, if labels are hidden only there.
@@ -244,15 +244,15 @@ class ColumnPatch(NamedTuple):
 
 
 class DealtFit(NamedTuple):
-    """One run of her program on dealt rows.
+    """One run of the user's program on dealt rows.
 
     Attributes:
-        labels: Those that her metric must get.
+        labels: Those that the metric must get.
         patches: By the statement of a start, its labels in this fit.
         shuffled: The columns that are shuffled among the training rows, to see whether they matter.
         future: The rows whose numbers are put in another order, because no prediction may depend on them.
         order: If the scored rows change places, which of them stands in each place.
-        lags: What her lags of the label truly are in the scored rows.
+        lags: What the file's lags of the label truly are in the scored rows.
         in_table: The labels of the scored rows above the split, if only the split gives them `labels`.
     """
 

@@ -1,4 +1,4 @@
-"""`ProgramReplay`: one run of her program on dealt rows, until her metric hands over the predictions."""
+"""`ProgramReplay`: one run of the user's program on dealt rows, until its metric hands over the predictions."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ from .scheduling import indexes_from, needed_statements
 
 
 class RunEnded(BaseException):
-    """Ends a run from within her code, which `except Exception` does not stop."""
+    """Ends a run from within the user's code, which `except Exception` does not stop."""
 
 
 class Predicted(NamedTuple):
-    """What her metric has got, and which of the run's calls of `fit` made the model; None if that was not seen.
+    """What the metric has got, and which of the run's calls of `fit` made the model; None if that was not seen.
 
-    `own_value` is what her own metric has returned."""
+    `own_value` is what a custom metric has returned."""
 
     labels: Array
     predictions: Array
@@ -58,7 +58,7 @@ class Predicted(NamedTuple):
 
 @in_bulk
 def prepare_process(packages: Iterable[str], directory: str = "") -> str:
-    """Make this process ready for her code. Return the folder below which it has the twin of her `directory`."""
+    """Make this process ready for the user's code. Return the folder below which it has the twin of the `directory`."""
     watcher()
     watch_seeding()
     private_files()
@@ -95,7 +95,7 @@ class ProgramReplay(Dealer):
         self._has_other_labels = False
 
     def predict(self) -> Predicted:
-        """Run, and return what her metric gets. Raises her code's error, or `SchemaError`."""
+        """Run, and return what the metric gets. Raises the code's error, or `SchemaError`."""
         self.run()
         self.release()
         if self.predicted is None:
@@ -117,7 +117,7 @@ class ProgramReplay(Dealer):
                     self.names.update(self.replay_load(loads[self.index]))
                 elif self.index in needed and keys[self.index][0] not in self.program.omitted:
                     self.execute(self.code.statements[self.index], side)
-                if self.has_ended:  # her code has caught `RunEnded`
+                if self.has_ended:  # the user's code has caught `RunEnded`
                     break
                 if side is not None and side.generators is not None:
                     # The model gets the same random numbers whether or not that statement has drawn some.
@@ -137,7 +137,7 @@ class ProgramReplay(Dealer):
         return loads_within([statement.node for statement in self.code.statements], loads, self.code.modules)
 
     def release(self) -> None:
-        """Free her tables and models now. They are part of cycles, so the next run would start beside them."""
+        """Free the tables and models now. They are part of cycles, so the next run would start beside them."""
         super().release()
         self.names.clear()
         self.fitted.clear()
@@ -158,7 +158,7 @@ class ProgramReplay(Dealer):
         path = self.root + program.path
         files = private_files()
         files.make_folders(tuple(self.root + folder for folder in (start.directory, *program.folders)))
-        with suppress(OSError):  # a worker without her folders and without a sandbox
+        with suppress(OSError):  # a worker without the user's folders and without a sandbox
             os.chdir(self.root + start.directory)
         files.reset({twin: data for name, data in start.files.items() for twin in (name, self.root + name)})
         files.read.clear()
@@ -199,7 +199,7 @@ class ProgramReplay(Dealer):
     # -- the model
 
     def on_fit(self, call: OwnerCall) -> Any:
-        """Fit a model, unless it is the search whose best score she takes."""
+        """Fit a model, unless it is the search whose best score the file takes."""
         if is_search(call.receiver) and self._is_her_validation(call):
             return self._replace_cross_validation(call)
         return self.fit_model(call)
@@ -225,7 +225,7 @@ class ProgramReplay(Dealer):
         return None
 
     def on_cross_validation(self, call: OwnerCall) -> Any:
-        """Fit once on the dealt rows, if this is the cross-validation of her score."""
+        """Fit once on the dealt rows, if this is the cross-validation of the file's score."""
         return self._replace_cross_validation(call) if self._is_her_validation(call) else self.unheard(call.run)
 
     def _is_her_validation(self, call: OwnerCall) -> bool:
@@ -240,7 +240,7 @@ class ProgramReplay(Dealer):
         return self._occurrences == score.occurrence
 
     def _replace_cross_validation(self, call: OwnerCall) -> Any:
-        """Fit and predict only the one fold of this run, in place of all of hers."""
+        """Fit and predict only the one fold of this run, in place of all of the file's."""
         validation = CrossValidation.of(call)
         splitter = validation.splitter()
         arrays = [validation.X, validation.y]
@@ -258,7 +258,7 @@ class ProgramReplay(Dealer):
         self._predictor = fit_call.receiver
         if call.function.__name__ == "cross_val_predict":
             predictions = getattr(self._predictor, call.keywords.get("method", "predict"))(take(validation.X, pair[1]))
-            # Her code expects a prediction for each row, but only those of this fold are scored.
+            # The user's code expects a prediction for each row, but only those of this fold are scored.
             of_all_rows = np.repeat(predictions[:1], self.fit.deal.rows, axis=0)
             of_all_rows[pair[1]] = predictions
             return of_all_rows
@@ -269,7 +269,7 @@ class ProgramReplay(Dealer):
     # -- the score
 
     def on_metric(self, call: MetricCall) -> None:
-        """Take the predictions, if this is her score."""
+        """Take the predictions, if this is the file's score."""
         score = self.program.score
         if self.has_ended or not self._counts() or not self._is_her_metric(call):
             return
@@ -285,7 +285,7 @@ class ProgramReplay(Dealer):
                 self.end()
 
     def _counts(self) -> bool:
-        """Whether the present call stands where her score may be."""
+        """Whether the present call stands where the file's score may be."""
         is_unscored = any((site.file, site.line) in self.program.unscored for site in self.calls)
         return self.index >= self.code.scope and not is_unscored
 
@@ -294,7 +294,7 @@ class ProgramReplay(Dealer):
         return call.identity == (score.metric, score.keywords, score.is_implied)
 
     def _arguments_of(self, call: MetricCall) -> tuple[Array, Array]:
-        """Return the labels and the predictions, in whichever order her metric gets them."""
+        """Return the labels and the predictions, in whichever order the metric gets them."""
         position = self.program.score.position
         return call.arguments[position], call.arguments[1 - position]
 

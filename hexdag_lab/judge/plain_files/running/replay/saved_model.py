@@ -30,7 +30,7 @@ class SaveFollower(CodeFollower):
         return self._models.fitting(call, call.run)
 
     def on_own_function(self, call: OwnerCall) -> Any:
-        """Note what her function saves."""
+        """Note what a user-defined function saves."""
         return self._models.calling_hers(call, self.index, call.run)
 
     def _on_save(self, call: OwnerCall) -> Any:

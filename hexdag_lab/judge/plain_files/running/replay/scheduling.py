@@ -15,13 +15,13 @@ from .program import EditedProgram, FileProgram, Start, statement_keys
 
 
 def bodies_of(code: EditedProgram) -> Bodies:
-    """Return the top-level statements of her file and of her modules."""
+    """Return the top-level statements of the user's file and modules."""
     modules = {module.path: body_of(module.text) for module in code.modules.values()}
     return {"": [statement.node for statement in code.statements[: code.end]], **modules}
 
 
 def check_code(program: FileProgram, code: EditedProgram) -> None:
-    """Raise `SchemaError` if changed code would not run for her as it does in an experiment."""
+    """Raise `SchemaError` if changed code would not run for the user as it does in an experiment."""
     if program.frozen:
         check_frozen(program.frozen, bodies_of(code))
     if program.lags:

@@ -1,4 +1,4 @@
-"""The last check of a proposal: the changed file runs as she will run it, with her own split, and skips nothing."""
+"""The last check of a proposal: the changed file runs as the user will run it, with its own split, skipping nothing."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ class SideFailure(NamedTuple):
     """A statement that fails although the score does not need it.
 
     Attributes:
-        is_of_sandbox: Whether it only lacks something that her own run will have.
-        is_essential: Whether it would end her run above the score.
+        is_of_sandbox: Whether it only lacks something that the user's own run will have.
+        is_essential: Whether it would end the user's run above the score.
         only_shows: Whether it only prints or draws, which costs an edit no verdict either.
     """
 
@@ -117,7 +117,7 @@ class WholeRun(ProgramReplay):
         return on_save if name in SAVES else handler
 
     def on_own_function(self, call: OwnerCall) -> Any:
-        """Note what her function saves."""
+        """Note what a user-defined function saves."""
         return self._models.calling_hers(call, self.index, partial(super().on_own_function, call))
 
     def fit_model(self, call: OwnerCall) -> Any:
@@ -145,7 +145,7 @@ class WholeRun(ProgramReplay):
         return result
 
     def on_metric(self, call: MetricCall) -> None:
-        """Note the model behind her score."""
+        """Note the model behind the file's score."""
         before = self.predicted
         super().on_metric(call)
         if self.predicted is not before:
@@ -230,8 +230,8 @@ class WholeRun(ProgramReplay):
         self._scored_model = None
 
     def excuse(self, unchanged: WholeRun, tidied: Mapping[str, str]) -> None:
-        """Blame the sandbox for the failures that her unchanged code has in it too, also under `tidied` names."""
-        # That run inherits any setting that the change has made, so it cannot excuse what would end her own.
+        """Blame the sandbox for the failures that the unchanged code has in it too, also under `tidied` names."""
+        # That run inherits any setting that the change has made, so it cannot excuse what would end the user's own run.
         keys = {failure.key for failure in unchanged.failures if not failure.is_essential}
         keys |= {(tidied.get(dump, dump), error) for dump, error in keys}
         self.failures = tuple(
@@ -239,7 +239,7 @@ class WholeRun(ProgramReplay):
         )
 
     def failures_as_data(self) -> list[dict[str, Any]]:
-        """Return one failure for each cell, beginning with those that would end her own run."""
+        """Return one failure for each cell, beginning with those that would end the user's own run."""
         file = self.code.file
         by_cell: dict[int, dict[str, Any]] = {}
         for failure in sorted(self.failures, key=_worst_first):
@@ -261,7 +261,7 @@ def _worst_first(failure: SideFailure) -> tuple[bool, ...]:
 
 
 def _open_in_new_folder(call: OwnerCall) -> Any:
-    """The sandbox lacks the folders of her project, such as `models`."""
+    """The sandbox lacks the folders of the user's project, such as `models`."""
     if path := path_of(call.receiver) or path_of(call.argument(0, "file")):
         private_files().make_folders((str(Path(path).parent),))
     return call.run()

@@ -1,9 +1,9 @@
 """A loop that fits on the past, predicts the window after it, and moves on: a walk-forward backtest.
 
-Suppose that she forecasts February from January, March from January and February, and so on until June. Each fit with
-its forecast is a *turn*, the month that it forecasts is its *window*, and its training rows are its *past*. June is
-the holdout, and February to May are the folds. In a longer loop, neighbouring windows are merged into *bundles*.
-If her loop scores several models on each window, the others are the *rivals* of the one that a study improves.
+Suppose that a file forecasts February from January, March from January and February, and so on until June. Each fit
+with its forecast is a *turn*, the month that it forecasts is its *window*, and its training rows are its *past*. June
+is the holdout, and February to May are the folds. In a longer loop, neighbouring windows are merged into *bundles*. If
+the loop scores several models on each window, the others are the *rivals* of the one that a study improves.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ MIN_WINDOWS = 2  #: one for the holdout, and one for a fold
 
 
 class _Scoring(NamedTuple):
-    """One way in which her loop may be scored: the calls of her metric, and the rows that each would get."""
+    """One way in which the user's loop may be scored: the calls of its metric, and the rows that each would get."""
 
     calls: list[SeenScore]
     tests: list[RowNumbers]
@@ -37,16 +37,16 @@ class _Scoring(NamedTuple):
 
 @dataclass(kw_only=True)
 class BacktestSplitter(Splitter):
-    """Her last windows are the holdout, and the earlier ones the folds.
+    """The last windows are the holdout, and the earlier ones the folds.
 
-    Her later turns train on her earlier windows, but no model may learn from the labels of the fold that is scored. So
+    The later turns train on the earlier windows, but no model may learn from the labels of the fold that is scored. So
     in an experiment, all windows of a fold are predicted from the past of its first window.
 
     Attributes:
-        turns: The turns of her loop, in their order.
-        tests: The rows that each call of her metric gets: those of one window, or of all.
+        turns: The turns of the user's loop, in their order.
+        tests: The rows that each call of the metric gets: those of one window, or of all.
         bundles: The folds, the earliest first.
-        has_rivals: Whether her metric scores several models on each window.
+        has_rivals: Whether the metric scores several models on each window.
     """
 
     is_cross_validation: ClassVar[bool] = True
@@ -58,7 +58,7 @@ class BacktestSplitter(Splitter):
 
     @classmethod
     def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
-        """Find a loop whose forecasts she scores, either all together or window by window."""
+        """Find a loop whose forecasts the file scores, either all together or window by window."""
         turns = _turns_before(trace, scored.moment.clock)
         if len(turns) < MIN_WINDOWS:
             return None
@@ -95,7 +95,7 @@ class BacktestSplitter(Splitter):
         return None
 
     def calls_of(self, scored: ScoredLabels) -> list[SeenScore]:
-        """Return her metric's call for each window, or its one call for all of them."""
+        """Return the metric's call for each window, or its one call for all of them."""
         return _calls_of(scored, self.repeats, has_rivals=self.has_rivals)
 
     def scored_rows(self) -> list[RowNumbers]:
@@ -103,11 +103,11 @@ class BacktestSplitter(Splitter):
         return self.tests
 
     def folds(self, count: int) -> list[Fold]:
-        """Return her earlier windows, the latest first."""
+        """Return the earlier windows, the latest first."""
         return self.bundles[::-1][:count]
 
     def deal(self, fold: Fold) -> Deal:
-        """Let her loop run as it is, but train on the fold's past."""
+        """Let the user's loop run as it is, but train on the fold's past."""
         rows = np.concatenate(self.tests)
         backtest = DealtBacktest(
             pasts=tuple(digest_rows(turn.packed_train) for turn in self.turns),
@@ -119,7 +119,7 @@ class BacktestSplitter(Splitter):
         return Deal(len(self.labels), fold.train, fold.scored, her_fold=self.turns[0].test, backtest=backtest)
 
     def describe(self, folds: int) -> str:
-        """Say in one line how she validates, and what a study makes of it."""
+        """Say in one line how the file validates, and what a study makes of it."""
         hers = f"split by time, in a backtest of {len(self.turns):,} windows"
         if len(self.turns) > MAX_BUNDLES:
             hers += f", in {MAX_BUNDLES} bundles with one fit each"
@@ -173,14 +173,14 @@ def _calls_of(scored: ScoredLabels, count: int, *, has_rivals: bool) -> list[See
 
 
 def _ways_to_score(scored: ScoredLabels, windows: list[RowNumbers]) -> list[_Scoring]:
-    """Return the ways in which her score may be made of some windows. The labels then tell which one is hers."""
+    """Return the ways in which the score may be made of some windows. The labels then tell which one the file uses."""
     last_call = [scored.scores[-1]]
     together = np.concatenate(windows)
     ways = [
-        _Scoring(last_call, [together]),  # she collects the forecasts in a list
-        _Scoring(last_call, [np.sort(together)]),  # she writes them into a column of her table
+        _Scoring(last_call, [together]),  # the file collects the forecasts in a list
+        _Scoring(last_call, [np.sort(together)]),  # the file writes them into a column of its table
     ]
-    for has_rivals in (False, True):  # she scores each window
+    for has_rivals in (False, True):  # the file scores each window
         calls = _calls_of(scored, len(windows), has_rivals=has_rivals)
         if len(calls) >= MIN_WINDOWS:
             tests = windows[-len(calls) :]  # of a long loop, only the last scores are kept
@@ -189,7 +189,7 @@ def _ways_to_score(scored: ScoredLabels, windows: list[RowNumbers]) -> list[_Sco
 
 
 def _bundle(turns: list[Turn], scored: RowNumbers) -> list[Fold]:
-    """Merge neighbouring windows into folds. The rows keep the order in which her metric gets them."""
+    """Merge neighbouring windows into folds. The rows keep the order in which the metric gets them."""
     turns = [turn for turn in turns if turn.test[0] in scored]
     folds = []
     for part in np.array_split(np.arange(len(turns)), min(MAX_BUNDLES, len(turns))):

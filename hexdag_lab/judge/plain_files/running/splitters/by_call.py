@@ -36,11 +36,11 @@ class _Side(NamedTuple):
 
 @dataclass(kw_only=True)
 class CallSplitter(Splitter):
-    """Her test rows are the holdout.
+    """The file's test rows are the holdout.
 
     Attributes:
-        last_split: Where she splits the scored rows off.
-        second_side: If she splits the test rows again, the side of that split which is scored.
+        last_split: Where the file splits the scored rows off.
+        second_side: If the file splits the test rows again, the side of that split which is scored.
     """
 
     options: dict[str, Any]
@@ -49,9 +49,9 @@ class CallSplitter(Splitter):
 
     @classmethod
     def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
-        """Follow the labels up through her splits, to the one whose training rows train the model."""
+        """Follow the labels up through the file's splits, to the one whose training rows train the model."""
         sides = _trace_splits(trace, scored)[:2]
-        # She scores validation rows that she has split off her training rows. The split above plays no part.
+        # The file scores validation rows that it has split off its training rows. The split above plays no part.
         if len(sides) == 2 and sides[1].side == TRAIN:
             sides.pop()
         if not sides or sides[-1].side == TRAIN:  # the score of the training rows
@@ -60,7 +60,7 @@ class CallSplitter(Splitter):
         train, test = division.pairs[0]
         holdout = Fold(train, test)
         second_side = None
-        if len(sides) == 2:  # she splits her test rows again, into validation and test rows
+        if len(sides) == 2:  # the file splits its test rows again, into validation and test rows
             second = sides[0]
             second_side = second.side
             holdout = Fold(train, test[second.rows], test[second.other_rows])
@@ -81,11 +81,11 @@ class CallSplitter(Splitter):
 
     @property
     def last_statement(self) -> int:
-        """That of her second split, if she has one."""
+        """That of the file's second split, if it has one."""
         return self.last_split.statement
 
     def folds(self, count: int) -> list[Fold]:
-        """Return folds that have her share of validation rows."""
+        """Return folds that have the file's share of validation rows."""
         folds = super().folds(count)
         if self.second_side is None or self.arrangement.is_ordered:  # windows of time have theirs already
             return folds
@@ -113,7 +113,7 @@ def _labels_of(division: Division, rows: RowNumbers, scored: Array) -> Array | N
     labels = all_labels(division.arrays, rows, scored)
     if labels is not None or len(division.arrays) > 1 or len(rows) != len(scored):
         return labels
-    # She splits one frame, and may compute the labels from it afterwards.
+    # The file splits one frame, and may compute the labels from it afterwards.
     [table] = division.arrays
     column = source_column(take(table, rows), scored)
     if column is None:

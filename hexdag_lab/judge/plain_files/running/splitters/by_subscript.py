@@ -1,4 +1,4 @@
-"""Subscripts that take the training and the test rows: by a slice, a date, or ids that she has split."""
+"""Subscripts that take the training and the test rows: by a slice, a date, or ids that the file has split."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from .splitter import ScoredLabels, Splitter, all_labels, tables_of
 
 @dataclass(kw_only=True)
 class SubscriptSplitter(Splitter):
-    """Each subscript that gives exactly her training or her test rows gets the dealt ones.
+    """Each subscript that gives exactly the file's training or test rows gets the dealt ones.
 
     Attributes:
-        windows: Her other windows of time before the test rows, which move back with a fold.
+        windows: The file's other windows of time before the test rows, which move back with a fold.
         written: The rows that the subscripts name, if the run has given them the `holdout` in their place.
     """
 
@@ -38,7 +38,7 @@ class SubscriptSplitter(Splitter):
             labels = all_labels([test.table], test.rows, scored.labels)
             if labels is None:
                 continue
-            # She takes X and y with subscripts of their own, so any table of that length counts.
+            # The file takes X and y with subscripts of their own, so any table of that length counts.
             selections = [selection for selection in earlier if length(selection.table) == len(labels)]
             disjoint = [selection.rows for selection in selections if not np.isin(selection.rows, test.rows).any()]
             if not disjoint:
@@ -69,7 +69,7 @@ class SubscriptSplitter(Splitter):
         )
 
     def deal(self, fold: Fold) -> Deal:
-        """Let her subscripts give the fold's rows."""
+        """Let the file's subscripts give the fold's rows."""
         written = self.written or self.holdout
         swaps = [(written.train, fold.train), (written.scored, fold.scored)]
         order = self.arrangement
@@ -94,9 +94,9 @@ def _is_side(rows: RowNumbers, holdout: Fold) -> bool:
 
 
 def _infer_arrangement(trace: Trace, tables: list[Any], holdout: Fold, n_rows: int) -> Arrangement | None:
-    """Return the rule by which she has chosen her test rows; None if the run does not show it.
+    """Return the rule by which the file has chosen its test rows; None if the run does not show it.
 
-    A subscript shows only which rows she takes. The folds must follow the same rule, or they would reward a model
+    A subscript shows only which rows the file takes. The folds must follow the same rule, or they would reward a model
     for knowing the future or the patient. So the strongest sign comes first, and without one nothing is assumed."""
     keys = [key for key in reversed(trace.keys) if len(key.values) == n_rows]
     n_test = len(holdout.scored)
@@ -123,7 +123,7 @@ def _infer_arrangement(trace: Trace, tables: list[Any], holdout: Fold, n_rows: i
     if any(len(test) == n_test for test in drawn):
         return Arrangement()
 
-    # It has drawn something else, perhaps ids that she looks up without `isin`. A column must confirm that.
+    # It has drawn something else, perhaps ids that the file looks up without `isin`. A column must confirm that.
     if drawn and order is None:
         return find_groups(tables, holdout)
     return None
@@ -139,7 +139,7 @@ def _unknown_rule(test: RowSelection) -> Refused:
 
 
 def _late_windows(arrangement: Arrangement, holdout: Fold, disjoint: list[RowNumbers]) -> list[RowNumbers]:
-    """Return her other windows, such as a validation period, which would have a fold's scored rows if they stayed."""
+    """Return the other windows, such as a validation period, which would have a fold's scored rows if they stayed."""
     if not isinstance(arrangement, InTime):
         return []
     windows = {rows.tobytes(): rows for rows in disjoint if arrangement.is_window(rows)}

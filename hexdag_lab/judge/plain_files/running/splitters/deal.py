@@ -1,4 +1,4 @@
-"""`Deal`: which rows her code gets in place of its own. It has only row numbers, so changed code may see it."""
+"""`Deal`: which rows the user's code gets in place of its own. It has only row numbers, so changed code may see it."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from hexdag_lab.judge.plain_files.running.tracing.watching import Pair
 
 
 class DealtBacktest(NamedTuple):
-    """How her backtest is known in changed code, and where it scores the dealt rows.
+    """How the user's backtest is known in changed code, and where it scores the dealt rows.
 
     Attributes:
         pasts: The digest of the training rows of each turn.
-        calls: How many calls of her metric make her score.
-        has_rivals: Whether her metric also scores other models on each window.
+        calls: How many calls of the metric make the score.
+        has_rivals: Whether the metric also scores other models on each window.
         rows: The number of rows that they get together.
         places: Where the dealt rows are among those.
     """
@@ -33,17 +33,17 @@ class Deal(NamedTuple):
     """Where the rows are dealt, and which.
 
     Attributes:
-        rows: The number of rows that she divides. Whatever divides another number runs as she wrote it.
+        rows: The number of rows that the file divides. Whatever divides another number runs as it is written.
         train: The rows that the model is fitted on.
         scored: The rows that it predicts.
-        options: Those of her split or splitter, which must stay.
+        options: Those of the file's split or splitter, which must stay.
         cuts: By its number of rows, what a `train_test_split` gives.
-        pairs: What a splitter yields: her own pairs, the dealt one once, or that in place of each of hers.
-        her_fold: The test rows of her first fold, which must stay.
-        is_validation: Whether her cross-validation fits once, on the dealt rows.
-        swaps: The rows of her subscripts, each with those that it gets instead.
-        twins: The places of her training and test tables among what she reads.
-        backtest: Her loop over windows of time, whose later turns get the dealt training rows.
+        pairs: What a splitter yields: the original pairs, the dealt one once, or that in place of each original one.
+        first_test_rows: The test rows of the file's first fold, which must stay.
+        is_validation: Whether the file's cross-validation fits once, on the dealt rows.
+        swaps: The rows of the file's subscripts, each with those that it gets instead.
+        twins: The places of the training and test tables among what the file reads.
+        backtest: The file's loop over windows of time, whose later turns get the dealt training rows.
     """
 
     rows: int

@@ -1,4 +1,4 @@
-"""A split that was made elsewhere: she reads its sides from files, or from one pickle."""
+"""A split that was made elsewhere: the code reads its sides from files, or from one pickle."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ class _ReadTable(NamedTuple):
 
 @dataclass(kw_only=True)
 class GivenSplitter(Splitter):
-    """Her readers give the rows of a fold. The training rows are numbered first, and then the test rows.
+    """The file's readers give the rows of a fold. The training rows are numbered first, and then the test rows.
 
     Attributes:
-        twins: Where each training table and its test table are among what she reads, as `X_train` and `X_test`.
+        twins: Where each training table and its test table are among what the file reads, as `X_train` and `X_test`.
     """
 
     twins: list[tuple[ValuePath, ValuePath]]
 
     @classmethod
     def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
-        """Find the table that she has read the labels from, and for each of its length the training table."""
+        """Find the table that the file has read the labels from, and for each of its length the training table."""
         reads = {result.key: result for result in trace.results if result.moment.clock < scored.moment.clock}
         tables = [
             _ReadTable(path, table, result.moment)
@@ -73,15 +73,15 @@ class GivenSplitter(Splitter):
         )
 
     def given_rows(self) -> dict[ValuePath, RowNumbers]:
-        """Return the rows of the tables that she reads."""
+        """Return the rows of the tables that the file reads."""
         return {path: rows for pair in self.twins for path, rows in zip(pair, self.holdout[:2], strict=True)}
 
     def deal(self, fold: Fold) -> Deal:
-        """Let her readers give the fold's rows."""
+        """Let the file's readers give the fold's rows."""
         return Deal(len(self.labels), fold.train, fold.scored, twins=self.twins)
 
     def describe(self, folds: int) -> str:
-        """Say in one line how she validates, and what a study makes of it."""
+        """Say in one line how the file validates, and what a study makes of it."""
         train = len(self.holdout.train)
         test = len(self.holdout.scored)
         plain = f"split; experiments use the {train:,} training rows; the {test:,} test rows decide, once"
@@ -89,7 +89,7 @@ class GivenSplitter(Splitter):
 
 
 def _is_training_score(trace: Trace, n_train: int, n_scored: int) -> bool:
-    """Whether she scores the table that she trains on. That is the longer one, unless her fits show otherwise."""
+    """Whether the file scores the table that it trains on. That is the longer one, unless its fits show otherwise."""
     if n_train >= n_scored:
         return False
     fitted = trace.models.fitted_rows
@@ -101,11 +101,11 @@ def _pair_tables(
 ) -> list[tuple[_ReadTable, _ReadTable]]:
     """Pair tables with the same columns. Among those of one length, as for validation and test, the order decides."""
     like_labels = _with_same_columns(tables, with_labels)
-    # She may also read the whole table, which is longer than the one that she trains on.
+    # The file may also read the whole table, which is longer than the one that it trains on.
     n_test = length(with_labels.table)
     fitted = [read for read in like_labels if length(read.table) in fitted_rows and length(read.table) > n_test]
     train = max(fitted or like_labels, key=lambda read: length(read.table))
-    if train is with_labels:  # she may test on more rows than she trains on
+    if train is with_labels:  # the file may test on more rows than it trains on
         others = [read for read in like_labels if length(read.table) != length(train.table)]
         if not others:
             return []

@@ -1,4 +1,4 @@
-"""Her own splitter: cross-validation by a call or a loop, or one pair of a splitter such as `GroupShuffleSplit`."""
+"""The file's own splitter: cross-validation by a call or a loop, or one pair of a splitter like `GroupShuffleSplit`."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ MAX_BUNDLES = 5  #: more folds are merged, or the last would have too few rows f
 
 @dataclass(kw_only=True)
 class FoldsSplitter(Splitter):
-    """The last of her folds is the holdout. Her groups and her order survive, whatever her splitter is.
+    """The last of the file's folds is the holdout. Its groups and its order survive, whatever its splitter is.
 
     Attributes:
-        is_call: Whether a call such as `cross_val_score` runs her folds, and not a loop of hers.
-        bundles: Her other folds, after neighbours have been merged: ten folds make four of these, and the holdout.
+        is_call: Whether a call such as `cross_val_score` runs the folds, and not a hand-written loop.
+        bundles: The other folds, after neighbours have been merged: ten folds make four of these, and the holdout.
     """
 
     is_cross_validation: ClassVar[bool] = True
@@ -47,7 +47,7 @@ class FoldsSplitter(Splitter):
         if last.validation is not None:
             return cls._of(last.validation, scored.labels, 1)
         divisions = [*trace.divisions_before(scored.moment, "splitter")]
-        if last.predicted_rows == 0:  # no model of hers has predicted, so `cross_val_predict` may have
+        if last.predicted_rows == 0:  # no model in the file has predicted, so `cross_val_predict` may have
             divisions += trace.divisions_before(scored.moment, "validation")[:1]
         for division in sorted(divisions, key=lambda division: -division.moment.clock):
             n_splits = len(division.pairs)
@@ -93,19 +93,19 @@ class FoldsSplitter(Splitter):
         )
 
     def folds(self, count: int) -> list[Fold]:
-        """Return her other folds, without the holdout's rows."""
+        """Return the file's other folds, without the holdout's rows."""
         latest_first = self.bundles[::-1][:count]
         return [Fold(fold.train[~np.isin(fold.train, self.holdout.scored)], fold.scored) for fold in latest_first]
 
     def deal(self, fold: Fold) -> Deal:
-        """Let her cross-validation have this fold alone."""
+        """Let the file's cross-validation have this fold alone."""
         deal = Deal(len(self.labels), fold.train, fold.scored, self.options, her_fold=self.first_fold)
         if self.is_call:
             return deal._replace(is_validation=True)
         return deal._replace(pairs="once")
 
     def describe(self, folds: int) -> str:
-        """Say in one line how she validates, and what a study makes of it."""
+        """Say in one line how the file validates, and what a study makes of it."""
         hers = f"{self.her_folds:,} folds{self.arrangement.qualifier}"
         if self.her_folds > MAX_BUNDLES:
             hers += f", in {MAX_BUNDLES} bundles"
@@ -114,7 +114,7 @@ class FoldsSplitter(Splitter):
 
 @dataclass(kw_only=True)
 class PairSplitter(Splitter):
-    """She takes one pair from a splitter, and its test rows are the holdout."""
+    """The file takes one pair from a splitter, and its test rows are the holdout."""
 
     options: dict[str, Any]
 
@@ -140,12 +140,12 @@ class PairSplitter(Splitter):
         )
 
     def deal(self, fold: Fold) -> Deal:
-        """Let each pair of her splitter be the fold."""
+        """Let each pair of the splitter be the fold."""
         return Deal(len(self.labels), fold.train, fold.scored, self.options, pairs="each")
 
 
 def _tables_with_labels(trace: Trace, division: Division) -> list[Any]:
-    """Return the tables that may have the labels. After `cv.split(X)`, they show only where she takes `y[test]`."""
+    """Return the tables that may have the labels. After `cv.split(X)`, they show only where `y[test]` is taken."""
     later = [selection for selection in trace.selections if selection.moment.clock > division.moment.clock]
     of_sites = {selection.moment.site: selection.table for selection in reversed(later)}
     return [
@@ -166,7 +166,7 @@ def _first_repetition(pairs: list[Pair]) -> list[Pair]:
 
 
 def _merge_folds(pairs: list[Pair]) -> Fold:
-    """Only the rows on which all of them train may train, which keeps her groups apart and her gaps in time."""
+    """Only the rows on which all of them train may train, which keeps the groups apart and the gaps in time."""
     train = reduce(np.intersect1d, (train for train, _ in pairs))
     return Fold(train, np.concatenate([test for _, test in pairs]))
 
@@ -176,7 +176,7 @@ def _tests_on_later_rows(division: Division) -> bool:
 
 
 def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
-    """Return the rule that her splitter follows: by its class if that is known, and else by the rows that it gives."""
+    """Return the rule that the splitter follows: by its class if that is known, and else by the rows that it gives."""
     tables = [*division.arrays, *division.nearby]
 
     # `KFold` takes `groups` too, and ignores them. In a `GroupTimeSeriesSplit`, they are periods.
@@ -189,11 +189,11 @@ def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
     if _tests_on_later_rows(division):
         return by_position(tables, holdout, division.rows)
 
-    # She has chosen independent rows, so a column that happens to be apart means nothing.
+    # The user has chosen independent rows, so a column that happens to be apart means nothing.
     if "KFold" in division.name or "Shuffle" in division.name:
         return Arrangement()
 
-    # A list of pairs, or a splitter of her own, says nothing of its rule. If she leaves each year out in turn, the
+    # A list of pairs, or a custom splitter, says nothing of its rule. If the file leaves each year out in turn, the
     # last fold is later than its training rows too, so the first must be as well.
     first_order = find_time(tables, Fold(*division.pairs[0]))
     last_order = find_time(tables, holdout)
@@ -205,7 +205,7 @@ def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
 
 
 def _with_more_folds(division: Division) -> str:
-    """The advice keeps her groups and her order."""
+    """The advice keeps the file's groups and its order."""
     if "Group" in division.name:
         return "GroupKFold(5) with the same groups"
     if "Shuffle" in division.name:

@@ -1,4 +1,4 @@
-"""`Splitter`: the rows of her holdout and of our folds, their groups, and how a run gets them."""
+"""`Splitter`: the rows of the file's holdout and of our folds, their groups, and how a run gets them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class ScoredLabels(NamedTuple):
     """The calls of a metric at one place, which are several in a loop, and which argument may have the labels.
 
     Attributes:
-        scores: The calls for one item of her loops.
+        scores: The calls for one item of the file's loops.
         at_site: Those for all items, up to the last of `scores`.
     """
 
@@ -40,15 +40,15 @@ class ScoredLabels(NamedTuple):
 
 @dataclass(kw_only=True)
 class Splitter(ABC):
-    """Her evaluation. It has the true labels, so only its `Deal`s reach an experiment.
+    """The file's evaluation. It has the true labels, so only its `Deal`s reach an experiment.
 
     Attributes:
-        moment: Where her code first divides the rows.
+        moment: Where the code first divides the rows.
         labels: Those of all rows that are divided.
-        tables: Her tables of these rows, those that she divides first.
+        tables: The tables of these rows, those that the file divides first.
         holdout: The rows of the verdict.
         arrangement: Whether the rows are independent, in groups or in the order of time.
-        repeats: How many calls of the metric make her score.
+        repeats: How many calls of the metric make the score.
     """
 
     is_cross_validation: ClassVar[bool] = False
@@ -67,7 +67,7 @@ class Splitter(ABC):
 
     @abstractmethod
     def deal(self, fold: Fold) -> Deal:
-        """Return what gives her code the rows of a fold, or of the holdout."""
+        """Return what gives the code the rows of a fold, or of the holdout."""
 
     @property
     def last_statement(self) -> int:
@@ -79,7 +79,7 @@ class Splitter(ABC):
         return self.arrangement.folds(self.holdout, self.labels, count)
 
     def calls_of(self, scored: ScoredLabels) -> list[SeenScore]:
-        """Return the calls of her metric that make her score."""
+        """Return the calls of the metric that make the score."""
         return list(scored.scores[-self.repeats :])
 
     def scored_rows(self) -> list[RowNumbers]:
@@ -87,11 +87,11 @@ class Splitter(ABC):
         return [self.holdout.scored]
 
     def given_rows(self) -> dict[ValuePath, RowNumbers]:
-        """Return the rows of those tables among what she reads that are a side of the split."""
+        """Return the rows of those tables among what the file reads that are a side of the split."""
         return {}
 
     def describe(self, folds: int) -> str:
-        """Say in one line how she validates, and what a study makes of it."""
+        """Say in one line how the file validates, and what a study makes of it."""
         return self.arrangement.describe(self.holdout, folds)
 
 

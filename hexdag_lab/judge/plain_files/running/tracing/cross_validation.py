@@ -43,7 +43,7 @@ class CrossValidation(NamedTuple):
         return validation._replace(groups=params.get("groups", validation.groups))  # with metadata routing
 
     def splitter(self) -> Any:
-        """Return her splitter."""
+        """Return the user's splitter."""
         from sklearn.base import is_classifier
         from sklearn.model_selection import check_cv
 
@@ -52,12 +52,12 @@ class CrossValidation(NamedTuple):
     def run_with(
         self, call: OwnerCall, splitter: Any, pairs: list[Pair], deal: Callable[[Iterable[Pair]], Iterable[Pair]] = iter
     ) -> Any:
-        """Make her call, and add its folds to `pairs`. `deal` may replace them, unless her call needs its splitter."""
-        # With metadata routing, her splitter has to be there to take the groups.
+        """Make the call, and add its folds to `pairs`. `deal` may replace them, unless the call needs its splitter."""
+        # With metadata routing, the splitter has to be there to take the groups.
         if (is_search(call.receiver) or "groups" in self.params) and not isinstance(self.cv, Iterator):
             before = generator_states()
             pairs += copy.deepcopy(splitter).split(self.X, self.y, self.groups)
-            restore_generators(before)  # her call draws the same folds again
+            restore_generators(before)  # the user's call draws the same folds again
             return call.run()
         pairs += deal(splitter.split(self.X, self.y, self.groups))
         if is_search(call.receiver):
@@ -66,7 +66,7 @@ class CrossValidation(NamedTuple):
         return call.function(**call.by_name() | {"cv": pairs})
 
     def scorers(self) -> dict[str, Any]:
-        """Return her scorers, each by the name of its results. One that takes the model itself is left out."""
+        """Return the file's scorers, each by the name of its results. One that takes the model itself is left out."""
         from sklearn.metrics import get_scorer
 
         scoring = self.scoring
@@ -109,7 +109,7 @@ class CrossValidation(NamedTuple):
         train = pair[0]
         model = copy.copy(self.estimator)
         if self.estimator is call.receiver and (isinstance(self.cv, Iterable) or hasattr(self.cv, "test_fold")):
-            # Her folds are numbers of all rows.
+            # The file's folds are numbers of all rows.
             within = ([np.flatnonzero(np.isin(train, rows)) for rows in hers] for hers in splitter.split())
             model.cv = [sides for sides in within if all(map(len, sides))]
         model = clone(model)
@@ -118,7 +118,7 @@ class CrossValidation(NamedTuple):
         return self.fit_rows(call.site, model, train)
 
     def fit_rows(self, site: CallSite, model: Any, train: RowNumbers) -> OwnerCall:
-        """Return the call that fits a model on some rows, with its share of her `params`."""
+        """Return the call that fits a model on some rows, with its share of the `params`."""
         rows = length(self.X)
         routed = self._fit_params(model).items()
         params = {name: take(value, train) if length(value) == rows else value for name, value in routed}
@@ -137,7 +137,7 @@ class CrossValidation(NamedTuple):
         return dict(router.route_params(caller="fit", params=self.params).estimator.fit)
 
     def score_calls(self, model: Any, pair: Pair) -> list[MetricCall]:
-        """Return what each of her scorers gives its metric for the test rows of a pair."""
+        """Return what each of the scorers gives its metric for the test rows of a pair."""
         calls: list[MetricCall] = []
         for scorer in self.scorers().values():
             recorder = copy.copy(scorer)
@@ -150,11 +150,11 @@ class FoldRepeat(NamedTuple):
     """Fits and scores one fold of a cross-validation again. Of a search, only the settings that it has chosen.
 
     Attributes:
-        validation: Hers, with a clone of the estimator as it was then.
-        best_params: What the search has chosen; None if her call is no search.
+        validation: The user's call, with a clone of the estimator as it was then.
+        best_params: What the search has chosen; None if the call is no search.
         name: That of the scorer's results.
         sign: -1 if the scorer negates its metric.
-        last_value: The metric on her last fold.
+        last_value: The metric on the last fold.
     """
 
     validation: CrossValidation
@@ -193,7 +193,7 @@ class FoldRepeat(NamedTuple):
         return model
 
     def her_score(self, pair: Pair) -> float:
-        """Return the metric that scikit-learn itself computes on a pair, with her scoring and her `params`."""
+        """Return the metric that scikit-learn itself computes on a pair, with the user's scoring and `params`."""
         from sklearn.model_selection import GridSearchCV, cross_validate
 
         estimator, X, y, _, _, scoring, params = self.validation

@@ -1,4 +1,4 @@
-"""Which values her models and transformers were fitted on and used for. The checks of a file reason from these."""
+"""Which values models and transformers were fitted on and used for. The checks of a file reason from these."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ class DataFlow:
             self._forgotten[id(record.estimator)] = min(first, record.clock), max(last, record.clock)
 
     def forget_changed(self) -> None:
-        """After the run: forget the records of arrays that were too large to copy, and that she has changed since."""
+        """After the run: forget the records of arrays that were too large to copy, and that have changed since."""
         changed = self.snapshots.changed_ids()
         kinds: tuple[list[Any], ...] = (self.fits, self.uses)
         for records in kinds:
@@ -122,7 +122,7 @@ class DataFlow:
         return None
 
     def clear(self) -> None:
-        """Free her tables."""
+        """Free the tables."""
         self.fits.clear()
         self.uses.clear()
         self.filters.clear()

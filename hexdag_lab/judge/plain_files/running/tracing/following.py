@@ -1,4 +1,4 @@
-"""Follows her code through the hooks, and tells its kinds of calls apart. The first run and the replays extend it."""
+"""Follows user code through the hooks, and tells its kinds of calls apart. The first run and the replays extend it."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _CURVES = ("precision_recall_curve", "roc_curve")
 
 
 class OwnerCall(NamedTuple):
-    """A call in her code."""
+    """A call in the user's code."""
 
     site: CallSite
     function: Any
@@ -48,7 +48,7 @@ class OwnerCall(NamedTuple):
     keywords: dict[str, Any]
 
     def run(self) -> Any:
-        """Make it as she wrote it."""
+        """Make it as it is written."""
         return self.function(*self.args, **self.keywords)
 
     @property
@@ -83,7 +83,7 @@ class OwnerCall(NamedTuple):
 
 
 class CallRoute(NamedTuple):
-    """How a metric is known in changed code: the calls that lead to it, and the names and numbers of her loops."""
+    """How a metric is known in changed code: the calls that lead to it, and the names and numbers of the loops."""
 
     calls: tuple[str, ...]
     names: tuple[str, ...]
@@ -100,7 +100,7 @@ class _FunctionListener(CodeListener):
 
 
 class CodeFollower(ScoreAssembler):
-    """Has a method for each kind of call. Here, each makes the call as she wrote it."""
+    """Has a method for each kind of call. Here, each makes the call as it is written."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -109,12 +109,12 @@ class CodeFollower(ScoreAssembler):
 
     @contextmanager
     def following(self) -> Iterator[None]:
-        """Get what her code does in this block."""
+        """Get what the user's code does in this block."""
         with hooks.listening(self), watcher().reporting(self.note_metric, self.on_split):
             yield
 
     def unheard(self, function: AnyFunction, *args: Any) -> Any:
-        """Call a function without following the code of hers that it runs, such as her scorer on each fold."""
+        """Call a function without following the user code that it runs, such as a scorer on each fold."""
         with hooks.listening(_FunctionListener(self)), watcher().reporting(lambda call: None):
             return function(*args)
 
@@ -192,7 +192,7 @@ class CodeFollower(ScoreAssembler):
             self.calls.pop()
 
     def route(self) -> CallRoute:
-        """Return how her code has come to the present call."""
+        """Return how the user's code has come to the present call."""
         names: list[str] = []
         numbers: list[float] = []
         for index, item in self.loop_items.values():
@@ -303,7 +303,7 @@ class CodeFollower(ScoreAssembler):
         own = OwnCall.of(call.function, call.args, call.keywords)
         if own is None:
             return self.on_own_function(call)
-        arrays = own.arrays()  # she may change them in place
+        arrays = own.arrays()  # the file may change them in place
         result = self.on_own_function(call)
         if isinstance(result, int | float | np.number) and not isinstance(result, bool):
             name = call.function.__name__.replace("<lambda>", "own_metric")
@@ -377,7 +377,7 @@ class CodeFollower(ScoreAssembler):
         with suppress(TypeError, ValueError):  # they are no labels and predictions
             arrays = as_array(left), as_array(right)
             getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)  # only to see that it takes them
-            # Her number comes from her own result: pandas pairs the rows by their index, and skips gaps.
+            # The file's number comes from its own result: pandas pairs the rows by their index, and skips gaps.
             terms = np.abs(as_array(result).astype(float))
             value = np.nanmean(terms**2 if metric == "mean_squared_error" else terms)
             self._report(site, MetricCall(metric, arrays, {}, float(value), "", source="formula"))
@@ -408,7 +408,7 @@ class CodeFollower(ScoreAssembler):
         """Get a call of Keras' `evaluate` whose results could not be computed again."""
 
     def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
-        """Return the rows of both sides of a `train_test_split`. `split()` gives hers, and `arrays` may be changed."""
+        """Return the rows of both sides of a `train_test_split`. `split()` makes it, and `arrays` may be changed."""
         rows: tuple[RowNumbers, RowNumbers] = split()
         return rows
 
@@ -435,7 +435,7 @@ def plain_options(options: Any) -> dict[str, Any]:
 
 
 def is_hers(function: Any) -> bool:
-    """Return whether a function or method is instrumented code of hers."""
+    """Return whether a function or method is instrumented user code."""
     return inspect.isroutine(function) and hooks.NAME in getattr(function, "__globals__", ())
 
 
@@ -448,12 +448,12 @@ def frames_above() -> Iterator[FrameType]:
 
 
 def her_frames() -> list[FrameType]:
-    """Return the frames of her code that lead to the present call, the outermost first."""
+    """Return the frames of the user's code that lead to the present call, the outermost first."""
     return [frame for frame in frames_above() if hooks.NAME in frame.f_globals][::-1]
 
 
 def her_variables() -> dict[tuple[str, str], Any]:
-    """Return the variables that her code has at the present call, by the function ("" for none) and their name."""
+    """Return the variables of the user's code at the present call, by the function ("" for none) and their name."""
     scopes: list[tuple[str, Names]] = []
     for frame in her_frames():
         scopes.append((frame.f_globals.get("__name__", "").replace("__main__", ""), frame.f_globals))

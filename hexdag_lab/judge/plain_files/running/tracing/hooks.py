@@ -1,4 +1,4 @@
-"""What her instrumented code calls. Without a listener, as in another thread or process, each hook changes nothing."""
+"""What the instrumented code calls. Without a listener, as in another thread or process, each hook changes nothing."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from hexdag_lab.judge.plain_files.running.execution.waiting import EndlessWait
 from .loaders import Sampling
 
 MAX_ITEM_PARTS = 10
-NAME = "__hexdag__"  #: of this module among her globals
+NAME = "__hexdag__"  #: of this module among the user's globals
 AnyFunction = Callable[..., Any]
 RawSite = tuple[str, str, str, int, tuple[int, int], bool]
 
 
 class CallSite(NamedTuple):
-    """A call, a subscript or a formula in her code.
+    """A call, a subscript or a formula in the user's code.
 
     Attributes:
         text: Its code.
@@ -54,7 +54,7 @@ class ListedLoop:
 
 
 class CodeListener:
-    """Gets what her code does. This one only keeps the items of her loops, and the last slice with both bounds.
+    """Gets what the user's code does. This one only keeps the items of its loops, and the last slice with both bounds.
 
     Attributes:
         uncounted: The places whose comparisons or divisions it no longer gets, so that an inner loop stays fast.
@@ -98,7 +98,7 @@ class CodeListener:
         """Get a value whose square root is taken."""
 
     def on_function(self, file: str, name: str) -> None:
-        """Get each function of hers that starts."""
+        """Get each user-defined function that starts."""
 
     def on_assignment(self, site: RawSite, names: tuple[str, ...], frame: FrameType) -> None:
         """Get the variables that a statement has just set or changed."""
@@ -113,7 +113,7 @@ _current = _Current()
 
 @contextmanager
 def listening(listener: CodeListener) -> Iterator[None]:
-    """Tell a listener what her code does in this thread."""
+    """Tell a listener what the user's code does in this thread."""
     outer = _current.listener
     _current.listener = listener
     try:
@@ -137,12 +137,12 @@ def parts_of(item: Any) -> Iterator[Any]:
 
 
 def is_in_loop() -> bool:
-    """Return whether a loop of her code is under way."""
+    """Return whether a loop of the user's code is under way."""
     return bool(_current.listener.loop_items)
 
 
 def call(site: RawSite, function: AnyFunction) -> AnyFunction:
-    """`f(x)` becomes `call(site, f)(x)`, so that most functions still have her frame as their caller."""
+    """`f(x)` becomes `call(site, f)(x)`, so that most functions still have the user's frame as their caller."""
     return _current.listener.wrap(site, function)
 
 

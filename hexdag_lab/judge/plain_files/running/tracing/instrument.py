@@ -1,4 +1,4 @@
-"""Rewrites her syntax trees so that they call `hooks`. Lines and columns stay, so tracebacks show her own code."""
+"""Rewrites the user's syntax trees to call `hooks`. Lines and columns stay, so tracebacks show the original code."""
 
 from __future__ import annotations
 

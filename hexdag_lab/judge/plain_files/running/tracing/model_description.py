@@ -1,4 +1,4 @@
-"""The arguments and the inputs of a scored model as plain data, by which a changed file's is compared with hers."""
+"""The arguments and the inputs of a scored model as plain data, to compare a changed model with the original."""
 
 from __future__ import annotations
 
@@ -54,21 +54,21 @@ class ModelDescription(NamedTuple):
 
 @dataclass(frozen=True, eq=False)
 class InputSample:
-    """A copy of the first rows that a model gets, since her code may go on to change them."""
+    """A copy of the first rows that a model gets, since the user's code may go on to change them."""
 
     rows: Any
 
     @staticmethod
     def of(features: Any) -> InputSample | None:
         """Return the sample; None for a kind of input that has no rows."""
-        with suppress(Exception):  # her model may take anything
+        with suppress(Exception):  # the user's model may take anything
             rows = features.iloc[:SAMPLE_ROWS] if hasattr(features, "iloc") else features[:SAMPLE_ROWS]
             return InputSample(rows.copy() if hasattr(rows, "copy") else rows)
         return None
 
     def describe(self, *, with_values: bool) -> InputDescription | None:
         """Return its columns; None if it is no table."""
-        with suppress(Exception):  # her model may take anything
+        with suppress(Exception):  # the user's model may take anything
             rows = self.rows
             if hasattr(rows, "toarray"):
                 total = float(rows.sum())
@@ -123,7 +123,7 @@ def arguments_of(estimator: Any, fit_keywords: Sequence[str]) -> tuple[ModelArgu
 
 
 def _predictors(value: Any, depth: int) -> Iterator[Any]:
-    """Yield the innermost objects that predict, as in a pipeline, a search, an ensemble or a class of hers."""
+    """Yield the innermost objects that predict, as in a pipeline, a search, an ensemble or a custom class."""
     if not depth:
         return
     if isinstance(value, list | tuple):
@@ -147,7 +147,7 @@ def _is_plain_class_of_hers(value: Any) -> bool:
 
 
 def _parameters(estimator: Any) -> dict[str, Any]:
-    with suppress(Exception):  # her objects
+    with suppress(Exception):  # the user's objects
         if hasattr(estimator, "get_params"):
             return dict(estimator.get_params(deep=False))
         return dict(estimator.params)  # a booster of LightGBM

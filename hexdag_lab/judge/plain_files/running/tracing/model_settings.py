@@ -118,10 +118,10 @@ def _members(value: Any) -> dict[str, Any]:
         return {"values": digest_tables(value)}
     if hasattr(type(value), "tolist"):  # an index of columns
         return {"values": repr(value.tolist())}
-    with suppress(Exception):  # her objects
+    with suppress(Exception):  # the user's objects
         if hasattr(value, "get_params"):
             return _members(value.get_params(deep=False))
-        # A library keeps what its constructor takes under the same name; her own class may keep it under any.
+        # A library keeps what its constructor takes under the same name; a user-defined class may keep it under any.
         names = vars(value) if is_own(type(value).__module__) else inspect.signature(type(value)).parameters
         return {name: member for name in names if _is_setting(member := vars(value).get(name))}
     return {}

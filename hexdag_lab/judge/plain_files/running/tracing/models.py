@@ -60,7 +60,7 @@ class ModelState(NamedTuple):
     """A model at one moment. A loop may go on to fit the same object with other settings.
 
     Attributes:
-        variable: What her code calls it, such as `final` or `models["tree"]`; "" if it has no name.
+        variable: What the user's code calls it, such as `final` or `models["tree"]`; "" if it has no name.
         fit: That of its last step.
         sample: The first rows that it predicts or is validated on at that moment.
     """
@@ -232,7 +232,7 @@ class SeenModels:
         self.note_saved_value(values, target, call.site, statement)
 
     def calling_hers(self, call: OwnerCall, statement: int, run: Callable[[], Any]) -> Any:
-        """Let `run` call her function. One that is named like a library's may save in a way that is not followed."""
+        """Let `run` call a user's function. One named like a library's may save in a way that is not followed."""
         name = call.function.__name__
         before = self.saves[-1:]
         result = run()
@@ -242,7 +242,7 @@ class SeenModels:
         return result
 
     def note_saved_value(self, value: Any, target: str, site: CallSite, statement: int) -> None:
-        """Note the models in a value that is saved, also within a dict or an object of hers."""
+        """Note the models in a value that is saved, also within a dict or a custom object."""
         for member in _estimators_in(value, MAX_BUNDLE_DEPTH):
             self._saved_steps += _steps_of(member)
             if _is_predictor(member):
@@ -254,7 +254,7 @@ class SeenModels:
         return next((owner for owner in owners if getattr(owner, "_Booster", None) is predictor), predictor)
 
     def note_copy(self, original: Any, copy: Any) -> None:
-        """Let a copy count as made where its original was, whichever arguments she then sets."""
+        """Let a copy count as made where its original was, whichever arguments the file then sets."""
         source = self.innermost(self.of(original))
         predictor = predictor_of(copy)
         if type(predictor) is type(source.estimator):  # a search may have replaced that step
@@ -275,7 +275,7 @@ class SeenModels:
         return ScoredModel(last.state, False)
 
     def saves_of(self, scored: ModelState) -> list[SeenSave]:
-        """Return the saves of a model or of a copy. She may also save its fitted steps one by one, or join them."""
+        """Return the saves of a model or of a copy. Its fitted steps may also be saved one by one, or joined."""
         saved_steps = set(map(id, self._saved_steps))
         has_all_steps = saved_steps.issuperset(map(id, _steps_of(scored.model.estimator)))
         return [
@@ -296,7 +296,7 @@ class SeenModels:
         return [state for state in used if state.is_like(scored)]
 
     def innermost(self, model: SeenModel) -> SeenModel:
-        """Return the predictor within a pipeline or a search, as her code made it."""
+        """Return the predictor within a pipeline or a search, as the user's code made it."""
         estimator = model.estimator
         for other in self._models.values():
             if getattr(other.estimator, "best_estimator_", None) is estimator:
@@ -428,7 +428,7 @@ def _suits_lightgbm(features: Any) -> bool:
 
 
 def _has_column(result: Any, array: Array) -> bool:
-    with suppress(TypeError, ValueError):  # her model may return anything
+    with suppress(TypeError, ValueError):  # the user's model may return anything
         predicted = as_array(result) if length(result) == len(array) else array[:0]
         return are_equal(predicted[:, -1] if predicted.ndim > array.ndim else predicted, array)
     return False

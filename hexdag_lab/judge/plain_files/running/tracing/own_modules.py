@@ -1,4 +1,4 @@
-"""Her own modules: finds those that a run has imported, and imports them instrumented, from files or text."""
+"""The user's own modules: finds those that a run has imported, and imports them instrumented, from files or text."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from .instrument import instrument
 
 
 class OwnModule(NamedTuple):
-    """A module's path from the folder of her file, its text without secrets, and whether it had any."""
+    """A module's path from the folder of the file, its text without secrets, and whether it had any."""
 
     path: str
     text: str
@@ -68,7 +68,7 @@ class OwnModuleFinder:
         self._loaders: dict[str, _InstrumentingLoader] = {}
 
     def provide(self, modules: Mapping[str, OwnModule], home: str, *, traces_assignments: bool = False) -> None:
-        """Import these texts from now on, as if her file were in `home`. A module may keep state, so all start anew."""
+        """Import these texts from now on, as if the file were in `home`. A module may keep state, so all start anew."""
         if modules != self._given:
             self._write(modules)
         self._given = modules
@@ -92,7 +92,7 @@ class OwnModuleFinder:
             path.write_text(module.text, "utf-8")
 
     def imported(self, home: str) -> dict[str, OwnModule]:
-        """Return her modules that are imported, by name."""
+        """Return the user's modules that are imported, by name."""
         modules = {}
         for name, loader in self._loaders.items():
             if name in sys.modules:
@@ -103,7 +103,7 @@ class OwnModuleFinder:
         return modules
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """Return the spec of a module, with our loader if it is hers."""
+        """Return the spec of a module, with our loader if it is one of the user's."""
         if name in self._given:
             return self._given_spec(name)
         if self._home or (package_of(name) in sys.modules and path and all(map(_is_library_folder, path))):
@@ -127,7 +127,7 @@ class OwnModuleFinder:
 
 @cache
 def module_finder() -> OwnModuleFinder:
-    """Instrument her modules in this process from now on."""
+    """Instrument the user's modules in this process from now on."""
     finder = OwnModuleFinder()
     sys.meta_path.insert(0, finder)
     return finder

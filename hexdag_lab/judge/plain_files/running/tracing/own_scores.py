@@ -21,7 +21,7 @@ def deviance_options(estimator: Any) -> dict[str, Any] | None:
 
 
 def default_scorer(estimator: Any) -> Any:
-    """Return the scorer that stands for a model's `score`. The plan checks that it gives her number."""
+    """Return the scorer that stands for a model's `score`. The plan checks that it gives the file's number."""
     from sklearn.base import is_classifier
     from sklearn.metrics import d2_tweedie_score, make_scorer
 

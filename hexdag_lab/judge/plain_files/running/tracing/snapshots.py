@@ -1,4 +1,4 @@
-"""Keeps her tables as they are at a call, although she may go on to change them in place."""
+"""Keeps the user's tables as they are at a call, although the code may go on to change them in place."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Snapshots:
         self._large: list[tuple[weakref.ref[Array], bytes]] = []
 
     def take(self, table: Any) -> Any:
-        """Return a table that her later code does not change. A tensor becomes an array."""
+        """Return a table that the user's later code does not change. A tensor becomes an array."""
         if hasattr(table, "detach"):
             table = np.asarray(table.detach().cpu())
         is_small = size_of(table) <= MAX_COPIED_BYTES

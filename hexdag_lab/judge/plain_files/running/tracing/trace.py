@@ -1,4 +1,4 @@
-"""`Trace`: what her file has read, divided and scored in its first run. The splitters find her evaluation in it."""
+"""`Trace`: what a file has read, divided and scored in its first run. The splitters find its evaluation in it."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class RunMoment(NamedTuple):
         clock: Counts the run's events.
         statement: The index of the top-level statement.
         site: The innermost call or subscript.
-        functions: Her functions that are running, each with its present line.
+        functions: The user's functions that are running, each with its present line.
         generators: The states of the random generators just before.
     """
 
@@ -51,7 +51,7 @@ class Division(NamedTuple):
         arrays: Its tables.
         pairs: The pairs of rows that it has given.
         options: Its plain options.
-        nearby: Her other tables of that length.
+        nearby: The other tables of that length.
     """
 
     kind: Literal["call", "splitter", "validation"]
@@ -83,7 +83,7 @@ class Resampling(NamedTuple):
 
 
 class RowKey(NamedTuple):
-    """A column that she has compared with a limit (`is_time`), or looked up with `isin`."""
+    """A column that the file has compared with a limit (`is_time`), or looked up with `isin`."""
 
     name: str
     values: Array
@@ -91,7 +91,7 @@ class RowKey(NamedTuple):
 
 
 class SeenResult(NamedTuple):
-    """What a reader or a function of hers has returned.
+    """What a reader or a user-defined function has returned.
 
     Attributes:
         moment: The end of the call.
@@ -140,7 +140,7 @@ class Trace:
     """The events of a run, each kind in its order.
 
     Attributes:
-        functions: The clocks at which each of her functions has started.
+        functions: The clocks at which each of the user's functions has started.
         clocks: The clock at which each statement has started.
         resamplings: The calls that have drawn rows.
         samples: Those that have drawn each row at most once.

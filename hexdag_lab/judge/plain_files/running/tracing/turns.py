@@ -11,7 +11,7 @@ from hexdag_lab.judge.plain_files.rows.labels import RowNumbers
 
 MAX_TURNS = 5_000
 MAX_RECENT_SELECTIONS = 16
-MAX_SELECTIONS_IN_TURN = 200  #: after that many without a prediction, her loop has ended
+MAX_SELECTIONS_IN_TURN = 200  #: after that many without a prediction, the user's loop has ended
 
 
 class Turn(NamedTuple):
@@ -50,7 +50,7 @@ def pack_rows(rows: RowNumbers, count: int) -> bytes:
 
 
 class TurnRecorder:
-    """Appends the turns of her code to a list.
+    """Appends the turns of the user's code to a list.
 
     A model gets values, not row numbers. So we assume that it has the rows of the latest subscript of that length."""
 
@@ -80,7 +80,7 @@ class TurnRecorder:
             return
         train = self._fitted
         test = sides[0]
-        # She may train on one year and predict the next. The lengths are equal then, and the earlier rows train.
+        # The file may train on one year and predict the next. The lengths are equal then, and the earlier rows train.
         if length == len(train.rows) and len(sides) == 2:
             train, test = sorted(sides, key=lambda side: side.rows.min())
         count = train.table_length

@@ -30,7 +30,7 @@ Pair = tuple[RowNumbers, RowNumbers]
 """The training rows and the test rows of a split."""
 MetricSource = Literal["call", "formula", "report", "search", "evaluate", "loss"]
 SplitHandler = Callable[[list[Any], dict[str, Any], Callable[[], Pair]], Pair]
-#: The methods that stand between her call and the library's function.
+#: The methods that stand between the user's call and the library's function.
 _RELAYS = ("_handle", "_call_score", "as_written", "on_prediction", "run")
 
 
@@ -44,8 +44,8 @@ class NearValue(NamedTuple):
 class MetricCall(NamedTuple):
     """A call of a metric: its first two arguments, its other ones unless they are the defaults, and its text.
 
-    `own` is the call of her own function. A negated metric is that of a scorer for which lower is better.
-    `has_weights`: her value may be of weighted rows, although the keywords have no weights.
+    `own` is the call of a custom function. A negated metric is that of a scorer for which lower is better.
+    `has_weights`: the value may be of weighted rows, although the keywords have no weights.
     `near_value`: what the file may print in place of the score."""
 
     metric: str
@@ -62,7 +62,7 @@ class MetricCall(NamedTuple):
 
     @property
     def is_implied(self) -> bool:
-        """Whether her code computes it without calling the metric."""
+        """Whether the code computes it without calling the metric."""
         return self.source not in ("call", "search")
 
     @property
@@ -103,7 +103,7 @@ class CallWatcher:
     def reporting(
         self, on_metric: Callable[[MetricCall], None], on_split: SplitHandler | None = None
     ) -> Iterator[None]:
-        """Report the metrics and the splits of her code in this block and thread."""
+        """Report the metrics and the splits of the user's code in this block and thread."""
         outer = self._on_metric, self._on_split, self._thread
         self._on_metric = on_metric
         self._on_split = on_split

@@ -1,4 +1,4 @@
-"""Turns what she names as the base into its code."""
+"""Turns what the user names as the base into its code."""
 
 from __future__ import annotations
 

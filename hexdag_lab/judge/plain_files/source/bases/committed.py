@@ -130,9 +130,9 @@ def committed_modules(revision: GitRevision, home: Path, cells: Iterable[str], t
 
     Args:
         revision: The commit.
-        home: The folder of her file.
-        cells: The code of her file in that commit.
-        today: The paths of the modules that her present file imports. They show where Python looks for hers.
+        home: The folder of the user's file.
+        cells: The code of the file in that commit.
+        today: The paths of the modules that the present file imports. They show where Python looks for modules.
     """
     present = [Path(os.path.normpath(home / path)) for path in today]
     parents = (parent for path in present for parent in path.parents if parent.is_relative_to(revision.root))

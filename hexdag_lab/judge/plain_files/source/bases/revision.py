@@ -36,11 +36,11 @@ class _Blob(NamedTuple):
 
 
 class GitRevision:
-    """A commit of the repository that has her file.
+    """A commit of the repository that has the user's file.
 
     Attributes:
-        name: As she has named it, such as "origin/main".
-        root: The top folder of her checkout.
+        name: As the user has named it, such as "origin/main".
+        root: The top folder of the user's checkout.
     """
 
     def __init__(self, name: str, commit: str, root: Path, location: Mapping[str, str] | None = None) -> None:

@@ -1,1 +1,1 @@
-"""Reads the rest of her project: the libraries that it lists, and the code that loads her saved model."""
+"""Reads the rest of the user's project: the libraries that it lists, and the code that loads the saved model."""

@@ -1,4 +1,4 @@
-"""`CodeFile`: a script, module or notebook of her project, and the texts that its expressions are made of."""
+"""`CodeFile`: a script, module or notebook of the user's project, and the texts that its expressions are made of."""
 
 from __future__ import annotations
 

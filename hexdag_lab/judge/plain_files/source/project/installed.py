@@ -32,7 +32,7 @@ def modules_of(packages: Iterable[str]) -> set[str]:
             modules.add(name)
             continue
         modules.update(_top_level(package))
-        if name != THIS:  # her model will run where this package is not
+        if name != THIS:  # the user's model will run where this package is not
             pending += [package_in(line) for line in package.requires or () if "extra ==" not in line]
     return {module for module in modules if module.isidentifier() and not module.startswith("_")}
 

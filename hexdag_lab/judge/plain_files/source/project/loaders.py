@@ -1,4 +1,4 @@
-"""Finds the other code of her project that loads the model which she saves. The code is only read."""
+"""Finds the other code of the user's project that loads the saved model. The code is only read."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _OF_DATA = frozenset({"json", "yaml", "toml", "tomllib", "np", "numpy", "spacy"}
 _BOOSTERS = ("catboost", "lightgbm", "xgboost")
 _FILE_NAME = re.compile(r".*\.\w+")
 _SETTINGS_FILE = re.compile(r".*\.(ya?ml|json|toml|ini|cfg|env|py)")
-MAX_WRAPPERS = 2  #: functions of hers between a path and the library that loads it
+MAX_WRAPPERS = 2  #: user-defined functions between a path and the library that loads it
 OWN_FORMAT = "the format that its loader reads"
 
 
@@ -79,7 +79,7 @@ def find_loaders(root: Path, studied: Path, saved: Sequence[str], *, is_shared: 
 def _loads(files: Sequence[CodeFile], saved: Sequence[str], project: Bindings) -> Iterator[tuple[_FileCall, set[str]]]:
     """Yield each call that loads, with the saved files that it may get.
 
-    The first round finds the calls of libraries, and each later one the calls of her functions that wrap those."""
+    The first round finds the calls of libraries, and each later one the calls of functions that wrap those."""
     functions = {name: set[str]() for name in _LOADS}  # with the saved files that each loads by itself
     for _ in range(MAX_WRAPPERS + 1):
         wrappers: dict[str, set[str]] = {}

@@ -81,7 +81,7 @@ def _in_tables(table: Mapping[str, Any]) -> Iterator[str]:
             yield from _texts(list(value.values()))
         elif _TABLES.fullmatch(key):
             yield from value if isinstance(value, dict) else _texts(value)
-        elif isinstance(value, dict) and key != "setuptools":  # its packages are her own
+        elif isinstance(value, dict) and key != "setuptools":  # its packages are the user's own
             yield from _in_tables(value)
 
 

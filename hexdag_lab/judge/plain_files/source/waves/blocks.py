@@ -11,7 +11,7 @@ from hexdag_lab.core.dag.code.syntax import ImportStatement, has_no_effect, line
 from hexdag_lab.judge.file_changes.history.own_calls import sort_cells
 from hexdag_lab.judge.plain_files.source.cells import CellStatement, PlainFile
 
-MIN_PARAGRAPHS = 3  #: with fewer, her blank lines tell nothing of the steps of her script
+MIN_PARAGRAPHS = 3  #: with fewer, the blank lines tell nothing of the steps of the script
 
 
 class CodeBlock(NamedTuple):
@@ -29,7 +29,7 @@ class CodeBlock(NamedTuple):
 
 
 def blocks_of(file: PlainFile) -> list[CodeBlock]:
-    """Return the blocks that have code of hers, in the order in which they run. Raises `Refused` as `statements`."""
+    """Return the blocks that have user code, in the order in which they run. Raises `Refused` as `statements`."""
     everything = file.statements()
     statements = _without_our_calls(file, everything)
     by_cell = [list(group) for _, group in groupby(statements, key=lambda statement: statement.cell)]

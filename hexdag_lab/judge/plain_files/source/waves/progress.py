@@ -25,7 +25,7 @@ def publishing(path: Path, folder: Path) -> Iterator[Callable[[int], None]]:
     file = folder / _name_for(path)
 
     def publish(position: int) -> None:
-        with suppress(OSError):  # a full disk stops the picture, and not her check
+        with suppress(OSError):  # a full disk stops the picture, and not the check
             draft = file.with_suffix(".new")
             draft.write_text(str(position), "ascii")
             draft.replace(file)

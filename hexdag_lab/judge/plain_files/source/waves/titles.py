@@ -1,4 +1,4 @@
-"""What a node is called: by her heading, by her comment, or by its first telling line."""
+"""What a node is called: by its heading, by its comment, or by its first telling line."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def headings_of(path: Path, texts: Mapping[int, str]) -> dict[int, str]:
             heading = _last_heading(text, is_first_cell=position == 1) or heading
         elif cell.get("cell_type") == "code" and text.strip():
             by_text.setdefault(text, heading)
-            if texts.get(position) == text or text not in texts.values():  # it has not moved, or she has edited it
+            if texts.get(position) == text or text not in texts.values():  # it has not moved, or the user has edited it
                 by_position[position] = heading
             if not _has_only_imports(text):  # the heading is rather that of the next cell
                 heading = ""
@@ -80,7 +80,7 @@ def name_block(block: CodeBlock, heading: str, handed_on: Sequence[str]) -> tupl
 
 
 def _first_comment(text: str) -> str:
-    """Return the first comment above her code that is no code itself. Imports and magics may stand before it."""
+    """Return the first comment above the code that is no code itself. Imports and magics may stand before it."""
     for line in map(str.strip, lines_of(text)):
         if line.startswith("#"):
             words = _plain(line)
