@@ -35,8 +35,10 @@ from hexdag_lab.core.dag.options import FOR_EACH_ITEM
 from hexdag_lab.core.dag.structure.entry import Entry
 from hexdag_lab.core.dag.wiring import MANY, Wire
 
+from .changed_values import changed_values, is_in_edit, is_named, unexplained_names, value_lines
 from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from .unmoved import in_new_order
 
 FunctionText = Callable[[NodeSpec], str]
 """Returns the text of the function of a node that was stored without a source; empty if there is none."""
@@ -164,7 +166,8 @@ class Differ:
 
     def _visible_source(self, spec: NodeSpec) -> NodeSource:
         source = source_or_note(spec, self._earlier)
-        return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)))
+        held = () if self._hidden.names else source.held  # a hidden value may be among them, under any name
+        return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)), held=held)
 
     def _sources(self, old: Entry | None, new: Entry | None) -> tuple[NodeSource | None, NodeSource | None]:
         """Return the sources of a node before and after a change; None for a side on which it does not exist."""
@@ -188,16 +191,18 @@ class Differ:
     def _add_node_diff(self, name: str, old: Entry | None, new: Entry | None, still_used: _DefinitionsInUse) -> None:
         """Add the diff of a node, and of the other modules that it uses. `old` or `new` is None if it is absent."""
         old_source, new_source = self._sources(old, new)
-        before, after = _by_place(old_source), _by_place(new_source)
+        after = _by_place(new_source)
+        before = in_new_order(_by_place(old_source), after)
         is_same_text = before == after
         old_lines = self._settings(old, old_source, new, with_wires=is_same_text)
         new_lines = self._settings(new, new_source, old, with_wires=is_same_text)
         old_call, new_call = _lines_not_in(old_lines, new_lines), _lines_not_in(new_lines, old_lines)
 
-        if old is not None and new is not None:  # point out the changes that the texts do not show
+        if old and new and old_source and new_source:  # point out the changes that the texts do not show
             changed = changed_names(old.spec.code, new.spec.code)
-            comment = _comment_on_invisible_change(old.spec, new.spec, changed, same_text=is_same_text)
-            new_call = "\n".join(filter(None, [comment, *self._changed_secrets(old.spec, new.spec), new_call]))
+            old_values, new_values = _lines_on_values(old.spec, new.spec, old_source, new_source)
+            old_call = "\n".join(filter(None, [*old_values, old_call]))
+            new_call = "\n".join(filter(None, [*new_values, *self._changed_secrets(old.spec, new.spec), new_call]))
             explained = _clients_with_shown_edit(before, after)
             hidden = [used for used in changed if used.rpartition(".")[2] not in explained]
             after = {place: _marked(part, before.get(place), hidden) for place, part in after.items()}
@@ -430,23 +435,25 @@ def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> 
     return new._replace(text=f"{new.text}\n{margin}# changed: a value that {new.name} holds or uses")
 
 
-def _comment_on_invisible_change(old: NodeSpec, new: NodeSpec, changed: Iterable[str], *, same_text: bool) -> str:
-    """Return a comment if a node's code has changed although its text has not, as with a library's release; else "".
+def _lines_on_values(
+    old: NodeSpec, new: NodeSpec, before: NodeSource, after: NodeSource
+) -> tuple[list[str], list[str]]:
+    """Return the old and the new side's comments on what has changed in a node's code although its text has not.
 
-    `changed` are the globals whose digests differ, such as "LIMIT" or "helpers.LIMIT"."""
-    if not same_text or old.code.digest == new.code.digest:
-        return ""
-    if old.version != new.version:  # the diff shows the new `version=`, which explains it
-        return ""
-    # Secrets and data get a "# changed" of their own from `_marked`, so they are not repeated here.
-    definitions = () if new.source is None else new.source.definitions
-    marked = {part.name for part in definitions if part.lacks}
-    unmarked = [name for name in changed if name.rpartition(".")[2] not in marked]
-    if unmarked:
-        return f"# Changed, with the same text: {', '.join(unmarked)}."
-    if changed:
-        return ""
-    return "# Changed, with the same text: a secret, or something that it uses."
+    A value is shown on both sides. Anything else, such as a library's release, is named."""
+    if old.code.digest == new.code.digest or old.version != new.version:  # the diff shows a new `version=`
+        return [], []
+    changes = [change for change in changed_values(before, after) if not is_in_edit(change, before, after)]
+    old_lines = value_lines(change.old for change in changes)
+    new_lines = value_lines(change.new for change in changes)
+    changed = changed_names(old.code, new.code)
+    if names := unexplained_names(changed, before, after):
+        new_lines.append(f"# Changed, with the same text: {', '.join(names)}.")
+        if not before.held:  # an earlier release has stored the old side, so only the new values are known
+            new_lines += value_lines(value for value in after.held if is_named(value, names))
+    elif not changed and not changes and _by_place(before) == _by_place(after):
+        new_lines.append("# Changed, with the same text: a secret, or something that it uses.")
+    return old_lines, new_lines
 
 
 @lru_cache(maxsize=256)  # screens ask for the diffs of open proposals again and again

@@ -37,7 +37,7 @@ from hexdag_lab.core.dag.code.identity.secret_globals import SecretGlobals
 from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
 from hexdag_lab.core.dag.code.own_code import is_own, package_of
 from hexdag_lab.core.dag.code.packages import file_of
-from hexdag_lab.core.dag.code.references import module_of, plain_function
+from hexdag_lab.core.dag.code.references import cells_of, module_of, plain_function
 from hexdag_lab.core.dag.code.secrets import is_secret, masked, masked_code
 from hexdag_lab.core.dag.code.signature.params import objects_in
 from hexdag_lab.core.dag.code.syntax import (
@@ -51,7 +51,8 @@ from hexdag_lab.core.dag.code.syntax import (
 )
 from hexdag_lab.core.dag.node import NodeSpec, live_parts
 
-from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
+from .definitions import Definition, DefinitionKind, GlobalName, HeldValue, NodeSource, import_of, needed
+from .held_values import held_values
 from .literals import Literals, described
 from .stored_texts import stored_source
 
@@ -101,12 +102,14 @@ def _source_of(spec: NodeSpec) -> NodeSource:
     classes = [capture.expression(module, param.cls) for param in objects_in(spec.data) if param.cls is not None]
 
     used_by_settings = [place for setting in (*options.values(), *classes) for place in setting.uses]
+    definitions = capture.definitions([*used_by_settings, *function.uses])
     return NodeSource(
         module=module,
         call=function.text,
-        definitions=tuple(capture.definitions([*used_by_settings, *function.uses])),
+        definitions=tuple(definitions),
         options=tuple((name, option.text) for name, option in options.items()),
         uses=tuple(dict.fromkeys(used_by_settings)),
+        held=tuple(capture.held_by(definitions)),
     )
 
 
@@ -138,6 +141,8 @@ class Capture:
         self._most = most
         self._secrets: dict[str, SecretGlobals] = {}  # by module
         self._values: dict[GlobalName, Any] = {}
+        self._values_by_name: dict[str, list[Any]] = {}
+        self._defined_code: set[int] = set()  # the `id` of each function and class that has a definition
         self._definitions: dict[GlobalName, Definition] = {}
         self._place_of_code: dict[tuple[int, str], GlobalName] = {}  # by the `id` of a function or class, and a module
         self._original_of: dict[str, str] = {}  # for each copy of a module
@@ -159,6 +164,7 @@ class Capture:
         place, value = (module, name), plain_function(value)
         if place not in self._values:
             self._values[place] = value
+            self._values_by_name.setdefault(name, []).append(value)
             self._unwritten.append((module, name, value))
         return place
 
@@ -174,10 +180,45 @@ class Capture:
         place = self.bind(module, name, value)
         return _WrittenValue(text=name, uses=[place], lacks=[])
 
-    def _write(self, module: str, value: Any, name: str) -> _WrittenValue:
+    def held_by(self, definitions: Iterable[Definition]) -> Iterator[HeldValue]:
+        """Yield the values that some definitions hold, but do not show."""
+        for part in definitions:
+            is_code = part.kind in ("function", "class")
+            # A client is shown by the statements that make it, and its state is no part of the code.
+            is_partly_shown = part.lacks and not part.lacks.startswith(MODEL_CLIENT)
+            if (is_code or is_partly_shown) and part.place in self._values:
+                yield from held_values(part.name, self._values[part.place], self)
+
+    def is_defined(self, name: str, value: Any) -> bool:
+        if id(value) in self._defined_code:
+            return True
+        return any(_same(bound, value) for bound in self._values_by_name.get(name.rpartition(".")[2], ()))
+
+    def values_used_by(self, function: FunctionType) -> Mapping[str, Any]:
+        source = definition_of(function)
+        used = cells_of(function) if source is None else self._walk.reached(source, scope_of(function))
+        return {name: value for name, value in used.items() if not name.startswith((IMPORT, "__"))}
+
+    def held_text(self, name: str, value: Any) -> str | None:
+        if isinstance(value, FunctionType | type) and self.is_users(value):
+            source = definition_of(value)
+            if source is None or source.node is None:
+                return None
+            text, _has_secret = text_of(source)
+            return _name(value) if self._is_inside_definition(text) else text
+        written = self._write(module_of(self._walk.root), value, name, binds=False)
+        return None if written.lacks not in ([], [SECRET]) else written.text
+
+    def _is_inside_definition(self, code: str) -> bool:
+        """Return whether some code is a part of a definition's text, as a method or an inner function is."""
+        words = " ".join(code.split())
+        return any(words in " ".join(part.text.split()) for part in self._definitions.values())
+
+    def _write(self, module: str, value: Any, name: str, *, binds: bool = True) -> _WrittenValue:
         """Return a value as an expression for a module, with its secrets masked.
 
-        `name` is the variable that holds the value, or "". A name such as "password" marks it as a secret."""
+        `name` is the variable that holds the value, or "". A name such as "password" marks it as a secret. Without
+        `binds`, the classes and functions in it get no definitions."""
         if has_more_items(value, _MAX_MASKED):
             return _WrittenValue("...", uses=[], lacks=[described(value)])
         uses: list[GlobalName] = []
@@ -190,7 +231,7 @@ class Capture:
                 return text
             return HIDDEN if is_secret(field, text) else self._secrets_of(module).masked(text)
 
-        writer = Literals(name_of=write_non_literal, most=self._most, mask=mask)
+        writer = Literals(name_of=write_non_literal if binds else None, most=self._most, mask=mask)
         is_all_secret = isinstance(value, str | dict) and self._secrets_of(module).hides(name, value)
         safe = HIDDEN if is_all_secret else masked(name, value)
         text = writer.write(safe)
@@ -344,6 +385,7 @@ class Capture:
         place = (target, defined_name)
         self._place_of_code[id(code), home] = place
         self._place_of_code[id(code), target] = place
+        self._defined_code.add(id(code))
         self._values[place] = code  # before its helpers are bound, since one of them may be `code` itself
         uses = tuple(self._bind_used(target, undecorated, source, used_values))
         self._definitions[place] = _written_definition(place, code, source, uses)

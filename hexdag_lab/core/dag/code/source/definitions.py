@@ -48,6 +48,14 @@ class Definition(NamedTuple):
         return self.module, self.name
 
 
+class HeldValue(NamedTuple):
+    """A value that the definition `owner` holds under a name, and that no statement assigns. See `held_values`."""
+
+    owner: str
+    name: str
+    text: str
+
+
 class NodeSource(NamedTuple):
     """The code of a node.
 
@@ -58,6 +66,7 @@ class NodeSource(NamedTuple):
             and `text_nodes.full_source` adds it.
         options: The expressions for options that are code, such as `when`, by name.
         uses: The definitions that `options` and the classes of its parameters need.
+        held: The values that its definitions hold but do not show. Only diffs use them.
     """
 
     module: str
@@ -65,6 +74,7 @@ class NodeSource(NamedTuple):
     definitions: tuple[Definition, ...] = ()
     options: tuple[tuple[str, str], ...] = ()
     uses: tuple[GlobalName, ...] = ()
+    held: tuple[HeldValue, ...] = ()
 
 
 def import_of(module: str, name: str, origin: GlobalName) -> Definition:
@@ -125,7 +135,8 @@ class SourceTable:
         node_rows = []
         for source in self._sources:
             indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
-            node_rows.append([source.module, source.call, indexes, source.options, source.uses])
+            held = [list(value) for value in source.held]  # last, since stores before format 21 have none
+            node_rows.append([source.module, source.call, indexes, source.options, source.uses, *held])
         definition_rows = [list(definition) for definition in index_of]
         return {"sources": {"definitions": definition_rows, "nodes": node_rows}}
 
@@ -142,8 +153,9 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
             definitions=tuple([definitions[index] for index in indexes]),
             options=_pairs(options),
             uses=_pairs(uses),
+            held=tuple(HeldValue(*map(str, value)) for value in held),
         )
-        for module, call, indexes, options, uses in data["sources"]["nodes"]
+        for module, call, indexes, options, uses, *held in data["sources"]["nodes"]
     ]
 
 
