@@ -105,6 +105,7 @@ class Electorate:
         changes_queue: Whether it changes a queue. It then has no deadline.
         owner_confirms: Whether the owner has to approve it, although it is their own.
         funds_queue: Whether it raises the budget of a queue. It then has no deadline.
+        needs_yes: Whether the lab or an agent asks for a higher budget. If no rule has an opinion, a person decides.
     """
 
     seats: tuple[Seat, ...]
@@ -127,6 +128,7 @@ class Electorate:
     changes_queue: bool = False
     owner_confirms: bool = False
     funds_queue: bool = False
+    needs_yes: bool = False
 
 
 Ballots = dict[str, Ballot]
@@ -233,8 +235,11 @@ class Both(_Combined):
             return against[0]
         if pending := [o for o in opinions if o.verdict is Verdict.PENDING]:
             return self._settled(electorate, now) or joined(Verdict.PENDING, pending)
-        in_favour = [o for o in opinions if o.verdict is Verdict.YES]
-        return joined(Verdict.YES, in_favour) if in_favour else Opinion(Verdict.YES, "no objections")
+        if in_favour := [o for o in opinions if o.verdict is Verdict.YES]:
+            return joined(Verdict.YES, in_favour)
+        if electorate.needs_yes:
+            return Opinion(Verdict.NONE, "")
+        return Opinion(Verdict.YES, "no objections")
 
 
 @record
@@ -249,6 +254,8 @@ class Either(_Combined):
             if found := [o for o in opinions if o.verdict is wanted]:
                 settled = self._settled(electorate, now) if wanted is Verdict.PENDING else None
                 return settled or joined(wanted, found, " or ")
+        if electorate.needs_yes:
+            return Opinion(Verdict.NONE, "")
         return Opinion(Verdict.NO, "no approval")
 
 

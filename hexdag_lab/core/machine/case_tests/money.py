@@ -6,7 +6,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 from hexdag_lab.core.base.wording import dollars
-from hexdag_lab.core.machine.proposals.electorate import plain_electorate
+from hexdag_lab.core.machine.proposals.electorate import electorate_of_increase
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Verdict
@@ -16,10 +16,9 @@ from .state import PastCaseTest
 
 
 def may_fund(state: RunState, proposal: str, by: str, amount: Fraction) -> bool:
-    """Whether a person could raise the queue's budget by this much without anybody else's vote."""
-    electorate = plain_electorate(state, replace(state.proposals[proposal], by=by))
-    electorate = replace(electorate, cost=amount, raises_cost=True, funds_queue=True)
-    return opinion_of(state.policy, {}, electorate, state.at).verdict is Verdict.YES
+    """Whether a member could raise the queue's budget by this much without anybody else's vote."""
+    electorate = electorate_of_increase(state, replace(state.proposals[proposal], by=by), amount)
+    return opinion_of(state.policy, {}, electorate, state.at).verdict in (Verdict.YES, Verdict.NONE)
 
 
 def allowance(state: RunState, proposal: str, by: str, budget: Fraction | None) -> Fraction | None:

@@ -30,6 +30,18 @@ def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     return Electorate(seats, proposal.by, state.owner, proposal.at, additive=False, earned=earned)
 
 
+def electorate_of_increase(state: RunState, proposal: Proposal, cost: Fraction) -> Electorate:
+    """The voters on a higher budget. `cost` is the money that it adds."""
+    proposer = state.seats.get(proposal.by)
+    return replace(
+        plain_electorate(state, proposal),
+        cost=cost,
+        raises_cost=cost > 0,
+        funds_queue=state.queue is not None,
+        needs_yes=proposer is None or not proposer.human,
+    )
+
+
 def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
     """The voters on a change of the graph, with what it costs and touches."""
     changeset, effect = proposal.changeset, proposal.effect

@@ -29,7 +29,7 @@ from hexdag_lab.core.votes.policy import Electorate
 
 from .apply_proposal import apply_change, reject_since_vote, relieve, voters, waiting
 from .checks import cap_checks, examine
-from .electorate import electorate_of_change, plain_electorate
+from .electorate import electorate_of_change, electorate_of_increase, plain_electorate
 from .tool_voters import electorate_of_call
 
 
@@ -104,9 +104,7 @@ class _BudgetIncrease(_WithoutVersion):
         return []
 
     def electorate(self, state: RunState) -> Electorate:
-        cost = self.increase.cost or Fraction(0)
-        electorate = plain_electorate(state, self.proposal)
-        return replace(electorate, cost=cost, raises_cost=cost > 0, funds_queue=state.queue is not None)
+        return electorate_of_increase(state, self.proposal, self.increase.cost or Fraction(0))
 
     def carry_out(self, step: Step, by: str) -> None:
         assert step.state.budget is not None

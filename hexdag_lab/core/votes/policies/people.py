@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.votes.agent import weight_of
-from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Choice
 from hexdag_lab.core.votes.policy import (
     Ballots,
     Both,
@@ -23,6 +23,7 @@ from hexdag_lab.core.votes.policy import (
     WrappingPolicy,
     joined,
     progress_of,
+    rules_in,
     waiting_for,
     with_progress,
 )
@@ -146,6 +147,8 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
         policy = PersonForRisk(policy)
     if _can_wait(electorate):
         now = electorate.opened_at  # so no deadline passes
+    if electorate.needs_yes and policy.evaluate(ballots, electorate, electorate.opened_at).verdict is Verdict.NONE:
+        return _opinion_of_people(policy, ballots, electorate, now)
     if electorate.raises_cost:
         return _opinion_on_money(policy, ballots, electorate, now)
     opinion = policy.evaluate(ballots, electorate, now)
@@ -168,6 +171,20 @@ def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, 
     # The owner stands in only for those agents, and not for a second person that the policy asks for.
     decided = {name: ballot for name, ballot in ballots.items() if ballot.choice not in choices}
     return policy.evaluate(decided, electorate, now).verdict is not Verdict.NO
+
+
+def _opinion_of_people(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+    """Without a person, a budget would raise itself. As for the call of a tool, a deadline can only reject."""
+    people = tuple(seat.id for seat in electorate.seats if seat.human)
+    # Under a quorum, several may have voted by now.
+    against = tuple(name for name in people if name in ballots and ballots[name].choice in OBJECTIONS)
+    opinion = first_answer(ballots, against or people)
+    if opinion.verdict is not Verdict.PENDING:
+        return opinion
+    for rule in rules_in(policy):
+        if isinstance(rule, Deadline) and rule.otherwise == "reject" and rule.fired(electorate, now):
+            return rule.outcome()
+    return opinion
 
 
 def _opinion_on_money(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
@@ -237,7 +254,8 @@ _ANSWERS = (Choice.APPROVE, Choice.REJECT, Choice.REQUEST_CHANGES)
 class Owners(Policy):
     """Requires the approval of a node's owner for each proposal that adds, removes, changes or rewires it.
 
-    The proposer counts as approving. If no node of a proposal has an owner, the policy has no opinion.
+    The proposer counts as approving. If no node of a proposal has an owner, the policy has no opinion. A person then
+    decides the lab's or an agent's request for a higher budget, and anything else passes.
 
     Args:
         of: The owner of each node name or pattern; "owner" is the lab's owner. With several owners, one must approve.
