@@ -61,7 +61,7 @@ from .agents.signatures import operation_text
 from .agents.whole_inputs import WholeInputs
 from .core.base.errors import HexdagError, SchemaError
 from .core.base.secrets import masked_text
-from .core.base.wording import and_more, dollars, natural
+from .core.base.wording import and_more, natural, spell_cost
 from .core.dag.catalog import MAX_SHOWN, Operation, operation_of
 from .core.dag.changeset import Changeset
 from .core.dag.code.secrets import masked
@@ -786,7 +786,8 @@ def _catalog_text(operations: Sequence[Operation], context: Context) -> str:
     ran = {}
     for name, rec in state.nodes.items():
         if rec.calls.cost and (operation := operation_of(state.operations, state.dag.nodes[name])):
-            ran[operation] = f"; as {name}, its calls of models cost {dollars(rec.calls.cost)}"
+            cost = spell_cost(rec.calls.cost, is_estimate=rec.calls.estimated > 0)
+            ran[operation] = f"; as {name}, its calls of models cost {cost}"
     lines = [operation_text(operation, ran) for operation in operations] or ["none"]
     if hidden := len(context.catalog) - len(operations):
         lines.append(f"{hidden} more match the task less, and are left out.")

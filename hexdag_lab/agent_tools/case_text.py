@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping
 from hexdag_lab.agents.prompt_context import framed, framed_whole
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.secrets import masked_text
-from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.base.wording import counted, spell_cost
 from hexdag_lab.core.evidence.case_summary import CasesSummary
 from hexdag_lab.core.machine.case_tests.review import ended_test
 from hexdag_lab.runtime.agents.prompts import find_bad_cases
@@ -90,7 +90,9 @@ def _test_lines(test: CasesSummary) -> Iterator[str]:
     if test.to_read:
         yield f"- {counted(len(test.to_read), 'bad case')} that only a reader can judge, never counted as fixed"
     if test.current_price is not None and test.proposed_price is not None:
-        yield f"- the price of a case: {dollars(test.current_price)} now, {dollars(test.proposed_price)} as proposed"
+        current = spell_cost(test.current_price, is_estimate=test.is_estimate)
+        proposed = spell_cost(test.proposed_price, is_estimate=test.is_estimate)
+        yield f"- the price of a case: {current} now, {proposed} as proposed"
     yield f"The verdict of the owner's test functions on unrated cases: {test.verdict}. {test.why}"
 
 

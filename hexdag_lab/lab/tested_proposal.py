@@ -101,6 +101,11 @@ class ProposalTest:
         return float(self._result().cost)
 
     @property
+    def is_estimate(self) -> bool:
+        """Whether `cost` and the prices are upper bounds, because an answer was lost or had no usage."""
+        return self._result().is_estimate
+
+    @property
     def outdated(self) -> bool:
         """Whether the queue's version has changed since. This does not wait."""
         return self._summary(self._feed.state).is_outdated

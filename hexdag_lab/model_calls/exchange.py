@@ -13,12 +13,14 @@ from contextlib import closing, contextmanager, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urlsplit
 
 from hexdag_lab.support.step_tickets import Decision
 
 from .failures import BUSY
+from .formats import format_of_retrieval
 from .pacing.pacer import PaceableTicket, PacedCall
-from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
+from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, TakesBills, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -87,6 +89,19 @@ class TappedCall:
         except Exception as error:
             recorder.complain(f"a call of a model was sent, but not recorded ({type(error).__name__})")
             return None
+
+    @classmethod
+    def begin_retrieval(
+        cls, recorder: Recorder, method: str, url: str, headers: Mapping[str, str]
+    ) -> TappedCall | None:
+        """Return the call that fetches or cancels an earlier response; None for any other request."""
+        api_format = format_of_retrieval(method, urlsplit(url).path)
+        if api_format is None or not isinstance(recorder, TakesBills):
+            return None
+        lowered = {name.lower(): value for name, value in headers.items()}
+        request = ModelRequest(api_format, url, lowered, b"", {})
+        ticket = recorder.begin_retrieval(request)
+        return None if ticket is None else cls(request, recorder, ticket, None)
 
     def may_reject_usage(self, status: int) -> bool:
         """Whether the request has to be sent again as the user wrote it."""

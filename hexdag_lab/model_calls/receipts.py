@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from fractions import Fraction
 from hashlib import sha256
 
@@ -78,7 +79,22 @@ def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, s
         rates=rates_shown(models, request.address, request.model, answer),
         cached_tokens=0 if usage is None else usage.cache_read_tokens,
         reasoning_tokens=answer.reasoning_tokens,
+        response=_digest_of_response(answer) if usage is None and may_be_billed(end) else "",
     )
+
+
+def bill_for(id_: str, retrieval: ModelRequest, end: CallEnd, models: Models) -> CallReceipt | None:
+    """Return the figures of an earlier call whose response was fetched; None if that has no usage yet."""
+    answer = ModelAnswer() if end.response is None else end.response.answer
+    if answer.usage is None or not answer.response_id:
+        return None
+    receipt = receipt_for(id_, retrieval, end, models, seconds=0.0)
+    return replace(receipt, error="", is_transient=False, response=_digest_of_response(answer), is_bill=True)
+
+
+def _digest_of_response(answer: ModelAnswer) -> str:
+    """A gateway's id may be long, and hold anything."""
+    return digest_at("", "response", answer.response_id) if answer.response_id else ""
 
 
 def may_be_billed(end: CallEnd) -> bool:

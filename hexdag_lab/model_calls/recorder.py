@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from functools import cache, partial, wraps
 from types import ModuleType
-from typing import Any, Literal, NamedTuple, Protocol, TypeVar
+from typing import Any, Literal, NamedTuple, Protocol, TypeVar, runtime_checkable
 from weakref import WeakKeyDictionary
 
 from hexdag_lab.support.import_hooks import on_import
@@ -104,6 +104,14 @@ class Recorder(Protocol):
 
     def of_item(self, item: Any, item_id: str, failures: int) -> Recorder:
         """Return the recorder for one try of an item of a map, which has this key and this identity."""
+
+
+@runtime_checkable
+class TakesBills(Protocol):
+    """A recorder whose calls count when their usage comes with a later request."""
+
+    def begin_retrieval(self, request: ModelRequest) -> CallTicket | None:
+        """Take a request for the response of an earlier call. It has no body, and is always sent."""
 
 
 def done_future(value: T) -> Future[T]:

@@ -110,10 +110,13 @@ def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
 
 def _name_studies(lab: Lab, run: str) -> None:
     """The calls of experiments count in their run's budget, but are listed with their study."""
-    studies = {} if is_study(run) else lab.open_run(run).state.ledger.studies
-    for study, (paid, _) in studies.items():
+    if is_study(run):
+        return
+    ledger = lab.open_run(run).state.ledger
+    for study, (paid, _) in ledger.studies.items():
         if paid:
-            print(f"a study has spent another {dollars(paid)}: `hexdag-lab calls {study}`")
+            bound = " at most" if study in ledger.estimated_studies else ""
+            print(f"a study has spent another {dollars(paid)}{bound}: `hexdag-lab calls {study}`")
 
 
 def _print_call(call: ModelCall) -> None:

@@ -13,7 +13,7 @@ from hexdag_lab.cli.case_files import check_spelling, read_cases
 from hexdag_lab.cli.parser import Commands, screen, watched
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, dollars, first_few
+from hexdag_lab.core.base.wording import counted, first_few, spell_cost
 from hexdag_lab.core.machine.budget.budget_requests import paused
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
@@ -176,7 +176,8 @@ def _state(case: Case) -> str:
 
 
 def _print_case(queue: Queue, case: Case) -> None:
-    version = f", on v{case.version}, for {dollars(case.cost)}" if case.version else ""
+    cost = spell_cost(case.cost, is_estimate=case.is_estimate)
+    version = f", on v{case.version}, for {cost}" if case.version else ""
     print(safe_line(f"case {case.key}: {_state(case)}{version}"))
     if case.is_flagged:
         print(f"Its key came again with another value. {FLAG_ADVICE}")

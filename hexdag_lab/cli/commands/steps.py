@@ -77,7 +77,9 @@ def _find(view: RunView, node: str | None, options: argparse.Namespace) -> list[
 
 def _figures(step: RecordedStep, *, is_dry_run: bool) -> dict[str, Any]:
     name = step.request if step.kind == "question" else step.name
-    fields = (*FIGURES, "is_planned", "is_refused", "needs_vote") if is_dry_run else FIGURES
+    fields: tuple[str, ...] = (*FIGURES, "is_planned", "is_refused", "needs_vote") if is_dry_run else FIGURES
+    if step.is_estimate:
+        fields = (*fields, "is_estimate")
     return {field: getattr(step, field) for field in fields} | {"name": name, "approved_by": step.approved_by}
 
 

@@ -34,6 +34,16 @@ def dollars(amount: Fraction | float) -> str:
     return f"${value:.{first_digit + 1}f}".removesuffix("0")
 
 
+def spell_cost(amount: Fraction | float, *, is_estimate: bool) -> str:
+    """Return "$0.41", or "at most $0.41" for an upper bound."""
+    return f"at most {dollars(amount)}" if is_estimate else dollars(amount)
+
+
+def short_cost(amount: Fraction | float, *, is_estimate: bool) -> str:
+    """Return "$0.41" or "≤ $0.41", for a cell of a table."""
+    return f"≤ {dollars(amount)}" if is_estimate else dollars(amount)
+
+
 def first_few(items: Collection[object], most: int, separator: str = ", ") -> str:
     """Return the first items, and count the others: "a, b, c and 4 more"."""
     text = separator.join(str(item) for item in islice(items, most))

@@ -28,6 +28,22 @@ class PassCost(NamedTuple):
         sign = "+" if change > 0 else "-"
         return f"one pass costs {dollars(self.before)} -> {dollars(self.after)} ({sign}{dollars(abs(change))})"
 
+    def to_dict(self) -> dict[str, float]:
+        """Return it as plain data, for JSON."""
+        return {"before": self.before, "after": self.after}
+
+
+class EstimatedPassCost(PassCost):
+    """Two upper bounds, whose difference says nothing. Programs unpack a `PassCost`, so this is no third field."""
+
+    __slots__ = ()
+
+    def __str__(self) -> str:
+        return f"one pass costs at most {dollars(self.before)} -> at most {dollars(self.after)}"
+
+    def to_dict(self) -> dict[str, float]:
+        return {**super().to_dict(), "is_estimate": True}
+
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Diff:

@@ -161,6 +161,11 @@ class CasesSummary:
         return sum((run.paid for case in self.cases for run in case.current + case.proposed), Fraction(0))
 
     @property
+    def is_estimate(self) -> bool:
+        """Whether its cost and its prices are upper bounds, because an answer was lost or had no usage."""
+        return any(run.is_estimate for case in self.cases for run in case.current + case.proposed)
+
+    @property
     def verdict(self) -> HoldoutVerdict:
         """Whether more of the drawn cases pass all tests than chance would explain."""
         return self._ruling.verdict

@@ -24,7 +24,7 @@ def cost_line(after: CostOfPass | None, before: CostOfPass | None = None) -> str
     if after is None:
         return ""
     passes = [after] if before is None else [before, after]
-    prices = ["price unknown" if cost.dollars is None else _spell_dollars(cost.dollars) for cost in passes]
+    prices = [_spell_pass(cost) for cost in passes]
     times = [span(cost.duration, digits=2) for cost in passes]
     calls = [counted(cost.calls, "call") for cost in passes]
     return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
@@ -76,6 +76,13 @@ def trade_off(evidence: EvidenceFigures) -> str:
     return f"{subject} {effect}."
 
 
+def _spell_pass(cost: CostOfPass) -> str:
+    if cost.dollars is None:
+        return "price unknown"
+    bound = "at most " if cost.is_estimate else ""
+    return f"{bound}{_spell_dollars(cost.dollars)}"
+
+
 def _spell_dollars(amount: float) -> str:
     """Whole cents would make $0.0137 look like $0.01."""
     return f"${amount:.3f}".removesuffix("0") if 0.01 <= amount < 0.1 else dollars(amount)
@@ -89,6 +96,8 @@ def _spell_price(before: CostOfPass, after: CostOfPass) -> str:
     old, new = before.dollars, after.dollars
     if old is None or new is None or not _differ_notably(old, new):
         return ""
+    if before.is_estimate or after.is_estimate:  # the difference of two bounds is no bound
+        return f"costs {_spell_pass(after)} a pass, against {_spell_pass(before)}"
     if new < old:
         return f"saves {_spell_dollars(old - new)} a pass ({_share(old, new)})"
     more = f"costs {_spell_dollars(new - old)} more a pass"

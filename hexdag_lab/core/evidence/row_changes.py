@@ -19,6 +19,7 @@ class CostOfPass:
         seconds: The time that the model has taken for all calls.
         models: The names of those that it asks.
         elapsed: As `seconds`, but calls that ran at the same time count once; None if that is not known.
+        is_estimate: Whether `dollars` is an upper bound, because an answer had no usage.
     """
 
     calls: int
@@ -26,6 +27,7 @@ class CostOfPass:
     seconds: float
     models: tuple[str, ...] = ()
     elapsed: float | None = None
+    is_estimate: bool = False
 
     @property
     def duration(self) -> float:
@@ -34,7 +36,8 @@ class CostOfPass:
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON."""
-        return {"calls": self.calls, "dollars": self.dollars, "seconds": self.seconds, "models": list(self.models)}
+        data = {"calls": self.calls, "dollars": self.dollars, "seconds": self.seconds, "models": list(self.models)}
+        return {**data, "is_estimate": True} if self.is_estimate else data
 
 
 @record

@@ -722,6 +722,7 @@ class ChargeStudy(_Sent):
     study: str
     paid: Fraction
     held: Fraction
+    is_estimate: bool = False  #: whether `paid` is an upper bound
 
 
 @record

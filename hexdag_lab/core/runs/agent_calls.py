@@ -72,7 +72,9 @@ class Call:
         said = "answered by" if self.outcome is CallOutcome.ANSWERED else f"{self.outcome}:"
         text = f"{self.purpose} {self.about}: {said} {self.model}, {self.tokens[0]} + {self.tokens[1]} tokens"
         rehearsed = ", rehearsed" if self.rehearsed else ""
-        return f"{text}, {self.seconds:.1f} s, cost {float(self.cost):.4g}, prompt {self.prompt[:12]}…{rehearsed}"
+        bound = "at most " if self.is_estimate else ""
+        cost = f"{bound}{float(self.cost):.4g}"
+        return f"{text}, {self.seconds:.1f} s, cost {cost}, prompt {self.prompt[:12]}…{rehearsed}"
 
     def __post_init__(self) -> None:
         if min(self.cost, self.price or 0) < 0 or min(self.tokens) < 0 or self.requests < 0:
@@ -90,6 +92,7 @@ class Usage:
     cost: Fraction = Fraction(0)
     recent: tuple[Call, ...] = ()
     rehearsed: Fraction = Fraction(0)  # the price of rehearsed calls, so that a rehearsal ends at the same limit
+    is_estimate: bool = field(default=False, repr=False)  # whether `cost` is an upper bound
 
     @property
     def last(self) -> Call | None:
@@ -104,7 +107,8 @@ class Usage:
         rehearsed = self.rehearsed + (call.price or 0) if call.rehearsed else self.rehearsed
         seconds = self.seconds + call.seconds
         cost = self.cost + call.cost
-        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed)
+        is_estimate = self.is_estimate or call.is_estimate
+        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed, is_estimate)
 
     def __str__(self) -> str:
         """ "3 calls, 1 without an answer, 1240 + 96 tokens, 2.1 s, 0.00"."""
@@ -112,4 +116,5 @@ class Usage:
         parts = [counted(self.calls, "call")]
         parts += [f"{failed} without an answer"] if failed else []
         parts += [f"{self.tokens[0]} + {self.tokens[1]} tokens", f"{self.seconds:.1f} s"]
-        return ", ".join([*parts, f"{float(self.cost):.4f}"])
+        bound = "at most " if self.is_estimate else ""
+        return ", ".join([*parts, f"{bound}{float(self.cost):.4f}"])

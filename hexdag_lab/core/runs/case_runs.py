@@ -33,6 +33,7 @@ class CaseRun:
         paid: What this run has cost the test.
         has_read_today: Whether it has made a lookup that the recording lacks.
         result_facts: A digest of all results that stays the same if their prose is reworded; empty if unknown.
+        is_estimate: Whether `price` and `paid` are upper bounds.
     """
 
     outcome: Literal["done", "failed", "not_checked"] = "done"
@@ -46,6 +47,7 @@ class CaseRun:
     paid: Fraction = Fraction(0)
     has_read_today: bool = False
     result_facts: str = ""
+    is_estimate: bool = False
 
 
 @record

@@ -98,6 +98,7 @@ class CaseRecord(NamedTuple):
         page: For a small row, the page of the archive that has the whole case.
         large_values: For a small row, its values that are blobs, so that pruning spares them without reading the page.
         corrected: The digest of the value that somebody has replaced after it failed. No poll brings that back.
+        estimated: How many of its calls are in `cost` with an upper bound.
     """
 
     key: str
@@ -127,6 +128,7 @@ class CaseRecord(NamedTuple):
     declared: FrozenDict[Fraction] = FrozenDict()
     text_digest: str = ""
     corrected: str = ""
+    estimated: int = 0
 
     def is_same_record(self, offered: NewCase) -> bool:
         return bool(self.text_digest) and self.text_digest == offered.text_digest

@@ -15,7 +15,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief, builtin, check_nested
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, spell_cost
 from hexdag_lab.core.base.wording import dollars as dollars
 from hexdag_lab.core.dag.options import exact
 
@@ -47,8 +47,8 @@ class Models:
     - A call that waits for others to end does not use up its SDK's timeout, but it does use up an `asyncio.wait_for`.
       Calls also wait while the store cannot be reached.
     - An error before the answer has begun costs nothing. A lost answer is charged its reservation, because the provider
-      may bill it, and so is a background response. An answer without token counts is charged by its bytes, so read a
-      stream to its end.
+      may bill it. So is a background response, until a node of the run retrieves or cancels it, and gets its usage. An
+      answer without token counts is charged by its bytes, so read a stream to its end.
     - The price of an Azure deployment or a gateway's alias is known from its first answer on. For such a name, or if
       nodes declare a cost, calls without a token limit go one at a time once 4,096 tokens no longer fit.
 
@@ -222,6 +222,9 @@ class CallReceipt:
         reasoning_tokens: Those of `output_tokens` that the model has thought with.
         tools: The names of the tools that the answer asks for.
         is_uncounted: Whether it has passed the tap. Then it has no intent and no figures, and `model` is its endpoint.
+        response: Identifies a response that the provider keeps, if its usage is still to come.
+        is_bill: Whether it is no call, but has the figures of an earlier one with the same `response`.
+        late_text: Has the answer that has come with that bill. A replay gets the first response, as its caller did.
     """
 
     id: str
@@ -247,6 +250,9 @@ class CallReceipt:
     reasoning_tokens: int = 0
     tools: tuple[str, ...] = ()
     is_uncounted: bool = False
+    response: str = ""
+    is_bill: bool = False
+    late_text: CallText | None = None
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:
@@ -256,6 +262,34 @@ class CallReceipt:
     def cost(self) -> Fraction | None:
         """What it has cost this time."""
         return FREE if self.replayed else self.price
+
+    @property
+    def has_estimated_cost(self) -> bool:
+        """Whether `cost` is an upper bound."""
+        return self.is_estimate and not self.replayed
+
+    def with_bill(self, bill: CallReceipt, models: Models) -> CallReceipt:
+        """Return it with the figures that have come later."""
+        price, rates = bill.price, bill.rates
+        # Only this receipt has the name that was asked for, which may be an alias with a price of its own.
+        if (own := models.price_of(self.model)) is not None:
+            price = ((bill.input_tokens or 0) * own[0] + (bill.output_tokens or 0) * own[1]) / MILLION
+            rates = None
+        return replace(
+            self,
+            served_model=bill.model if bill.model != self.model else "",
+            input_tokens=bill.input_tokens,
+            output_tokens=bill.output_tokens,
+            cached_tokens=bill.cached_tokens,
+            reasoning_tokens=bill.reasoning_tokens,
+            price=self.price if price is None else price,
+            is_estimate=self.is_estimate and price is None,
+            rates=rates or self.rates,
+            is_cut=bill.is_cut,
+            is_private=self.is_private or bill.is_private,
+            response="",
+            late_text=bill.text,
+        )
 
 
 @record
@@ -411,7 +445,7 @@ class CallTotals(NamedTuple):
             self.calls + times,
             self.cost + (cost if times == 1 else times * cost),
             self.unpriced + times * (receipt.cost is None),
-            self.estimated + times * (receipt.is_estimate and not receipt.replayed),
+            self.estimated + times * receipt.has_estimated_cost,
             self.replayed + times * receipt.replayed,
             self.failed + times * bool(receipt.error),
             self.uncounted + times * receipt.is_uncounted,
@@ -422,7 +456,7 @@ class CallTotals(NamedTuple):
         """The cost in words: "$0.41", "at most $0.41", "$0.41 + unknown", "price unknown" or "not counted"."""
         if self.unpriced and not self.cost:
             return "not counted" if self.uncounted == self.unpriced else "price unknown"
-        known = f"at most {dollars(self.cost)}" if self.estimated else dollars(self.cost)
+        known = spell_cost(self.cost, is_estimate=self.estimated > 0)
         if self.uncounted:
             return f"{known} + {self.unpriced:,} not counted"
         return f"{known} + unknown" if self.unpriced else known

@@ -36,3 +36,8 @@ FORMATS: tuple[ApiFormat, ...] = (
 def format_of(path: str) -> ApiFormat | None:
     """Return the format of a POST to this path; None if it is no call of a model."""
     return next((each for each in FORMATS if path.rstrip("/").endswith(each.paths)), None)
+
+
+def format_of_retrieval(method: str, path: str) -> ApiFormat | None:
+    """Return the format of the earlier response that a request fetches or cancels; None for any other request."""
+    return next((each for each in FORMATS if each.is_retrieval(method, path)), None)

@@ -99,6 +99,7 @@ class ModelAnswer:
         has_ended: Whether the stream's last event has come.
         error: The message of the server. `error_kind` has its type and code, and `error_status` a status in its body.
         ids: Those by which a later request may refer to it.
+        response_id: That under which the provider keeps it, so that a later request can fetch its usage.
     """
 
     pieces: list[str] = field(default_factory=list)
@@ -119,6 +120,7 @@ class ModelAnswer:
     error_status: int = 0
     ids: set[str] = field(default_factory=set)
     provider_tools: tuple[str, ...] = ()
+    response_id: str = ""
 
     @property
     def text(self) -> str:
@@ -202,6 +204,10 @@ class ApiFormat(ABC):
 
     def has_stored_history(self, body: Json) -> bool:
         """Whether the provider keeps the earlier messages, so that a request has only the new ones."""
+        return False
+
+    def is_retrieval(self, method: str, path: str) -> bool:
+        """Whether a request returns the response of an earlier call, which may have its usage by now."""
         return False
 
     def tool_results(self, body: Json) -> list[ToolResult]:

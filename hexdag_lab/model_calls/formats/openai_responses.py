@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from .format import (
@@ -35,6 +36,9 @@ _BUILT_IN_CALLS = ("shell_call", "local_shell_call", "apply_patch_call", "comput
 _TOOL_CALLS = ("function_call", "custom_tool_call", *_BUILT_IN_CALLS)
 _BUILT_IN_OUTPUTS = tuple(f"{kind}_output" for kind in _BUILT_IN_CALLS)
 _PROVIDER_CALLS = ("web_search_call", "file_search_call", "code_interpreter_call", "image_generation_call", "mcp_call")
+#: https://platform.openai.com/docs/guides/background. Surveys have "/responses/" too, but other ids.
+_RETRIEVAL = re.compile(r"GET .*/responses/resp[_-][^/]+/?|POST .*/responses/resp[_-][^/]+/cancel/?")
+_UNFINISHED = ("queued", "in_progress")
 
 
 class OpenAIResponses(ApiFormat):
@@ -67,6 +71,9 @@ class OpenAIResponses(ApiFormat):
     def has_stored_history(self, body: Json) -> bool:
         return bool(body.get("previous_response_id") or body.get("conversation"))
 
+    def is_retrieval(self, method: str, path: str) -> bool:
+        return _RETRIEVAL.fullmatch(f"{method} {path}") is not None
+
     def tool_results(self, body: Json) -> list[ToolResult]:
         results = (_result_of(item) for item in objects_in(body.get("input")) if _is_result(item))
         return [ToolResult(each.id, each.text) for each in results]
@@ -80,9 +87,11 @@ class OpenAIResponses(ApiFormat):
             answer.write(event.get("delta"))
         elif kind == "response.output_item.done":  # a caller may send the next request before this one has ended
             answer.ids |= {as_text(as_object(event.get("item")).get("id"))} - {""}
+        elif kind == "response.created":  # a background response goes on if its stream breaks
+            answer.response_id = as_text(as_object(event.get("response")).get("id"))
         elif kind == "error":
             answer.note_error({"message": "the stream has an error", **event})
-        elif kind in (None, "response.completed", "response.incomplete", "response.failed"):
+        elif kind in (None, "response.completed", "response.incomplete", "response.failed", "response.cancelled"):
             _read_response(as_object(event.get("response")) if kind else event, answer)
             answer.has_ended = True
 
@@ -166,7 +175,9 @@ def _read_response(response: Json, answer: ModelAnswer) -> None:
         answer.note_error("the response has failed")
     answer.is_cut = as_object(response.get("incomplete_details")).get("reason") == "max_output_tokens"
     answer.is_complete = True
-    if usage := as_object(response.get("usage")):
+    answer.response_id = as_text(response.get("id"))
+    usage = as_object(response.get("usage"))
+    if usage and response.get("status") not in _UNFINISHED:
         answer.stated_cost = stated_cost_in(usage)
         answer.reasoning_tokens = first_count(as_object(usage.get("output_tokens_details")), "reasoning_tokens")
         details = as_object(usage.get("input_tokens_details"))

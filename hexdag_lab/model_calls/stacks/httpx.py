@@ -15,7 +15,7 @@ from hexdag_lab.model_calls.exchange import (
     exchange,
     exchange_async,
 )
-from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.formats import format_of, format_of_retrieval
 from hexdag_lab.model_calls.recorder import Recorder, current_recorder, recording
 
 from .uncounted import note_if_paid, paid_endpoint
@@ -35,11 +35,16 @@ def _tapping(transport_for_url: Any, tapped: Any) -> Any:
         transport = transport_for_url(client, url)
         recorder = current_recorder()
         is_tapped = isinstance(transport, _TappedTransport)  # httpx2 can stand in for httpx, and is then hooked twice
-        if recorder is None or is_tapped or not (format_of(url.path) or paid_endpoint(url.host, url.path)):
+        if recorder is None or is_tapped or not _may_cost(url):
             return transport
         return tapped(transport, recorder)
 
     return find_transport
+
+
+def _may_cost(url: Any) -> bool:
+    is_retrieval = any(format_of_retrieval(method, url.path) for method in ("GET", "POST"))
+    return is_retrieval or bool(format_of(url.path) or paid_endpoint(url.host, url.path))
 
 
 class _TappedTransport:
@@ -53,7 +58,10 @@ class _TappedTransport:
                 got = self._transport.handle_request(self._with_content(request, content))
             return BlockingResponse(got.status_code, got.headers, got.iter_bytes(), got.close, got)
 
-        if not self._may_be_call(request) or (call := self._begin(request, request.read())) is None:
+        call = self._begin_retrieval(request)
+        if call is None and self._may_be_call(request):
+            call = self._begin(request, request.read())
+        if call is None:
             with self._passing(request):
                 return self._transport.handle_request(request)
         response = exchange(call, send)
@@ -65,7 +73,10 @@ class _TappedTransport:
                 got = await self._transport.handle_async_request(self._with_content(request, content))
             return AsyncResponse(got.status_code, got.headers, got.aiter_bytes(), got.aclose, got)
 
-        if not self._may_be_call(request) or (call := self._begin(request, await request.aread())) is None:
+        call = self._begin_retrieval(request)
+        if call is None and self._may_be_call(request):
+            call = self._begin(request, await request.aread())
+        if call is None:
             with self._passing(request):
                 return await self._transport.handle_async_request(request)
         response = await exchange_async(call, send)
@@ -86,6 +97,9 @@ class _TappedTransport:
     def _begin(self, request: Any, content: bytes) -> TappedCall | None:
         is_in_process = type(self._transport).__name__ in _IN_PROCESS
         return TappedCall.begin(self._recorder, str(request.url), request.headers, content, is_in_process=is_in_process)
+
+    def _begin_retrieval(self, request: Any) -> TappedCall | None:
+        return TappedCall.begin_retrieval(self._recorder, request.method, str(request.url), request.headers)
 
     def _with_content(self, request: Any, content: bytes | None) -> Any:
         if content is None:

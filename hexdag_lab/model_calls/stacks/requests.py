@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from hexdag_lab.model_calls.exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
-from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.formats import format_of, format_of_retrieval
 from hexdag_lab.model_calls.recorder import current_recorder, recording
 
 CHUNK_BYTES = 65_536
@@ -28,10 +28,16 @@ def hook_requests(adapters: Any) -> None:
             return BlockingResponse(got.status_code, got.headers, chunks_of(got.raw), got.raw.close, got)
 
         recorder = current_recorder()
-        if recorder is None or not _may_be_call(request):
+        if recorder is None:
             return real_send(adapter, request, *args, **kwargs)
-        buffered = buffer_request(request)
-        if (call := TappedCall.begin(recorder, request.url, headers_of(request), as_bytes(buffered.body))) is None:
+        buffered = request
+        call = None
+        if _may_be_call(request):
+            buffered = buffer_request(request)
+            call = TappedCall.begin(recorder, request.url, headers_of(request), as_bytes(buffered.body))
+        elif format_of_retrieval(request.method, urlsplit(request.url).path):
+            call = TappedCall.begin_retrieval(recorder, request.method, request.url, headers_of(request))
+        if call is None:
             return real_send(adapter, buffered, *args, **kwargs)
         response = exchange(call, send_content)
         if response.original is None:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, overload
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.screens import bundle
-from hexdag_lab.core.base.wording import dots_more, shortened
+from hexdag_lab.core.base.wording import dots_more, shortened, spell_cost
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.runs.model_calls import (
     NO_CALLS,
@@ -19,7 +19,6 @@ from hexdag_lab.core.runs.model_calls import (
     CallText,
     CallTotals,
     advise_price,
-    dollars,
     explain_uncounted,
 )
 from hexdag_lab.model_calls.formats.format import ChatMessage, ModelAnswer
@@ -60,7 +59,7 @@ class ModelCall:
         cached_tokens: Those of `input_tokens` that the provider has read from its cache.
         reasoning_tokens: Those of `output_tokens` that the model has thought with, if the server says so.
         cost: Dollars; None if the price is unknown. A replayed call costs 0.
-        is_estimate: Whether `cost` is an upper bound, because the answer was lost or had no usage.
+        is_estimate: Whether `cost` is an upper bound, because the answer was lost, or has had no usage so far.
         replayed: Whether it got a recorded answer.
         is_cut: Whether the answer has hit its token limit.
     """
@@ -76,7 +75,7 @@ class ModelCall:
         self.input_tokens, self.output_tokens = receipt.input_tokens, receipt.output_tokens
         self.cached_tokens, self.reasoning_tokens = receipt.cached_tokens, receipt.reasoning_tokens
         self.cost = None if receipt.cost is None else float(receipt.cost)
-        self.is_estimate = receipt.is_estimate and not receipt.replayed
+        self.is_estimate = receipt.has_estimated_cost
         self.seconds, self.replayed, self.is_cut = receipt.seconds, receipt.replayed, receipt.is_cut
         self._entry, self._read, self._why_hidden = entry, read, why_hidden
 
@@ -88,6 +87,8 @@ class ModelCall:
             return _ShownText(ModelAnswer(), why)
         try:
             texts = self._read(stored)
+            if (late_text := self._entry.receipt.late_text) is not None:
+                texts = self._read(late_text)._replace(path=texts.path, request=texts.request)
         except (HexdagError, OSError) as error:
             return _ShownText(ModelAnswer(), f"its text cannot be read: {error}")
         return _ShownText(texts.answer(), stored=texts)
@@ -167,7 +168,7 @@ class ModelCall:
             return "replayed"
         if self.cost is None:
             return "not counted" if self._entry.receipt.is_uncounted else "price unknown"
-        return f"at most {dollars(self.cost)}" if self.is_estimate else dollars(self.cost)
+        return spell_cost(self.cost, is_estimate=self.is_estimate)
 
     @property
     def caller(self) -> str:

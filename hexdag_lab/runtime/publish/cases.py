@@ -53,6 +53,7 @@ class Case:
         version: The version that it runs on; None until it has begun.
         stage: Where it is, has failed or was cancelled; empty before its start and once it is done.
         cost: The dollars that it has cost, in all passes.
+        is_estimate: Whether `cost` is an upper bound, because an answer was lost, or has had no usage so far.
         is_flagged: Whether its key came again with another value, which was not handled.
         added_at: When it arrived, in unix seconds.
     """
@@ -67,6 +68,7 @@ class Case:
         self.version = row.version or None
         self.stage = row.stage
         self.cost = float(row.cost)
+        self.is_estimate = row.estimated > 0
         self.is_flagged = row.has_changed
         self.added_at = row.added_at
 
@@ -346,10 +348,13 @@ class CaseList(Mapping[str, Case]):
         """Return a DataFrame by key: state, stage, version, cost, error, flagged, value, and each stage's result.
 
         The fields of values and results also get columns of their own, such as "triage.category". So does each test,
-        and once a case is rated, there are rating, note, expect and rated_by.
+        and once a case is rated, there are rating, note, expect and rated_by. If a cost is only an upper bound, the
+        column is_estimate marks it.
         """
         cases = list(self.values())
         columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
+        if any(case.is_estimate for case in cases):
+            columns["is_estimate"] = [case.is_estimate for case in cases]
         columns["error"] = [case.error for case in cases]
         columns["flagged"] = [case.is_flagged for case in cases]
         columns["value"] = [case.value for case in cases]

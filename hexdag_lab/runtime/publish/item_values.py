@@ -279,6 +279,8 @@ class MapValues:
             "cost": list(map(cost_of, steps)),
             "seconds": list(map(seconds.get, positions)),
         }
+        if any(estimates := [any(step.is_estimate for step in own) for own in steps]):
+            columns["is_estimate"] = estimates
         if self._state.dry_run:  # a column, so that `.to_csv()` says so too
             columns["dry_run"] = [True] * len(positions)
             columns["refused"] = [", ".join(step.name for step in own if step.is_refused) or None for own in steps]

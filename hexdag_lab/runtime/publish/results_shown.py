@@ -226,7 +226,7 @@ class Comparison(NamedTuple):
             **({"dry_runs": list(self.dry_runs)} if any(self.dry_runs) else {}),
             **({"actions": actions} if actions else {}),
             **({} if self.shown_evidence is None else {"evidence": self.shown_evidence.to_dict()}),
-            **({} if self.cost is None else {"cost": self.cost._asdict()}),
+            **({} if self.cost is None else {"cost": self.cost.to_dict()}),
             "names": list(self.names), "graph": str(self.with_cost(None).graph).splitlines(),
             "params": [change.as_data() for change in self.params],
             "settings": [change.as_data() for change in self.settings],

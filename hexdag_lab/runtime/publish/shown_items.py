@@ -54,6 +54,7 @@ class ItemFigures(NamedTuple):
     tools: Counter[str]
     is_replayed: bool = False
     refused: tuple[str, ...] = ()  # the requests that a dry run has not sent
+    is_estimate: bool = False  # whether `cost` is an upper bound
 
 
 NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
@@ -294,6 +295,7 @@ class ShownItems:
         figures = ItemFigures(
             calls=sum(step.kind == "model" for step in steps),
             cost=cost_of(steps),
+            is_estimate=any(step.is_estimate for step in steps),
             is_replayed=all(step.replayed for step in steps if step.kind == "model"),
             actions=Counter(step.name for step in steps if step.is_action and step.state == "done"),
             tools=Counter(

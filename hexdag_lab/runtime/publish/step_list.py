@@ -71,6 +71,11 @@ class RecordedStep:
     corrected_by: str = ""
 
     @property
+    def is_estimate(self) -> bool:
+        """Whether `cost` is an upper bound."""
+        return self.call is not None and self.call.is_estimate
+
+    @property
     def caller(self) -> str:
         """Who has taken it: "solve[3]" or "plan"."""
         return self.node if self.item is None else f"{self.node}[{self.item!r}]"

@@ -8,7 +8,7 @@ from operator import sub
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe
-from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.base.wording import counted, dollars, short_cost
 from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals, count_line
@@ -75,24 +75,29 @@ def short_count(totals: CallTotals) -> str:
 
 def paid_money(state: RunState) -> str:
     """Return what a run and its studies have paid for calls; empty if they have made none."""
-    totals = state.ledger.totals
-    cost = totals.cost + sum(paid for paid, _ in state.ledger.studies.values())
-    return short_money(totals._replace(cost=cost)) if totals.calls or cost else ""
+    totals = _with_studies(state)
+    return short_money(totals) if totals.calls or totals.cost else ""
+
+
+def _with_studies(state: RunState) -> CallTotals:
+    ledger = state.ledger
+    cost = ledger.totals.cost + sum(paid for paid, _ in ledger.studies.values())
+    return ledger.totals._replace(cost=cost, estimated=ledger.totals.estimated + len(ledger.estimated_studies))
 
 
 def short_money(totals: CallTotals) -> str:
     """Return the cost in few characters: "$0.41", "≤ $0.41" or "$0.41 + ?"."""
+    known = short_cost(totals.cost, is_estimate=totals.estimated > 0)
     if totals.unpriced:
-        return f"{dollars(totals.cost)} + ?" if totals.cost else "$ ?"
-    return f"≤ {dollars(totals.cost)}" if totals.estimated else dollars(totals.cost)
+        return f"{known} + ?" if totals.cost else "$ ?"
+    return known
 
 
 def money_line(state: RunState) -> str:
     """Return "54 calls · $0.41 of $2.00". It is empty for a run that has neither calls nor a limit of money."""
-    totals = state.ledger.totals
+    totals = _with_studies(state)
     limit = None if state.budget is None else state.budget.cost
-    in_studies = sum(paid for paid, _ in state.ledger.studies.values())
-    totals = totals._replace(cost=totals.cost + in_studies)
+    in_studies = totals.cost - state.ledger.totals.cost
     parts = [count_line(totals)] if totals.calls else []
     note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
     if today := money_today(state):
@@ -113,7 +118,7 @@ def money_today(state: RunState) -> str:
         return ""
     if not counts_dollars(state):
         return f"{float(state.paid_of_budget):g} of {float(limit):g} spent"
-    return _money_within(state.ledger.totals._replace(cost=state.paid_of_budget), dollars(limit))
+    return _money_within(_with_studies(state)._replace(cost=state.paid_of_budget), dollars(limit))
 
 
 def _money_within(totals: CallTotals, limit: str) -> str:

@@ -11,7 +11,7 @@ from textwrap import dedent
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
-from hexdag_lab.core.base.wording import dollars, shortened
+from hexdag_lab.core.base.wording import short_cost, shortened, spell_cost
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
 from hexdag_lab.core.runs.ratings import CaseCheck
 from hexdag_lab.runtime.publish.cases import MAX_SHOWN as MAX_LOADED
@@ -41,7 +41,7 @@ def case_row(case: Case) -> ItemTableRow:
         "stage": _progress(case),
         "error": cell_text(case.error or ""),
         "actions": _actions(case),
-        "cost": dollars(case.cost) if case.cost else "",
+        "cost": short_cost(case.cost, is_estimate=case.is_estimate) if case.cost else "",
         "version": f"v{case.version}" if case.version else "",
         "rating": "bad?" if case.offered_rating else "",
     }
@@ -157,6 +157,8 @@ def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int) -> list[l
     fields = [id_ for part in ("value", "result") for id_ in ids if id_.partition(".")[0] == part]
     heads = ["key", "state", "stage", *fields, "error", "actions", "cost", "version", "flagged", "added_at"]
     heads += [id_ for id_ in ids if id_ not in heads]  # the rating and the tests
+    if records and not any(record["is_estimate"] for record in records.values()):
+        heads.remove("is_estimate")
     rows = [[csv_cell(records[key].get(head)) for head in heads] for key in keys]
     return [heads, *rows]
 
@@ -170,6 +172,7 @@ def _csv_record(case: Case) -> dict[str, Any]:
         "error": masked_cell(case.error, "error"),
         "actions": ", ".join(map(_action_text, shown_actions(case))),
         "cost": round(case.cost, 10),
+        "is_estimate": case.is_estimate,
         "version": case.version,
         "flagged": case.is_flagged,
         "added_at": datetime.fromtimestamp(case.added_at, UTC).isoformat(timespec="seconds"),
@@ -247,7 +250,7 @@ def opened_case(case: Case) -> OpenedItem:
         "warnings": [flag] if case.is_flagged else [],
         "case": {
             "key": case.key,
-            "cost": dollars(case.cost) if case.cost else "",
+            "cost": spell_cost(case.cost, is_estimate=case.is_estimate) if case.cost else "",
             "stages": [_stage(case, name, name in with_steps) for name in case.stages],
             "rating": rating_data(case),
             "checks": _check_lines(case),

@@ -12,7 +12,7 @@ from typing import Any, Literal
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import dollars
+from hexdag_lab.core.base.wording import short_cost
 from hexdag_lab.runtime.publish.action_changes import ActionChanges, ComparedItem
 from hexdag_lab.runtime.publish.item_cells import (
     ABSENT,
@@ -351,17 +351,23 @@ class ItemTable:
         ids = list(dict.fromkeys(id_ for record in records for id_ in record))
         ids.sort(key=lambda id_: ("item", "before", "result").index(id_.partition(".")[0]))
         is_dry_run = bool(items.dry_run_note)
+        figures = items.figures(positions)
+        has_estimates = any(own.is_estimate for own in figures)
         heads = ["key", "state", *ids, "error", *FIGURES]
+        if has_estimates:
+            heads.append("is_estimate")
         if is_dry_run:
             heads[heads.index("actions")] = "planned_actions"
             heads += ["dry_run", "refused"]
         yield heads
         keys = items.keys
-        for position, record, own in zip(positions, records, items.figures(positions), strict=True):
+        for position, record, own in zip(positions, records, figures, strict=True):
             fields = [masked_cell(record.get(id_), id_) for id_ in ids]
             cells = [keys[position], items.states[position], *fields, items.errors[position]]
             cost = None if isnan(own.cost) else round(own.cost, 10)
             cells += [_tools_text(own.actions), _tools_text(own.tools), own.calls, cost]
+            if has_estimates:
+                cells.append(own.is_estimate)
             if is_dry_run:
                 cells += [True, ", ".join(own.refused)]
             yield list(map(csv_cell, cells))
@@ -406,7 +412,7 @@ def _figure_texts(figures: ItemFigures) -> dict[str, str]:
     texts["refused"] = ", ".join(figures.refused)
     if figures.calls:
         texts["calls"] = f"{figures.calls:,}"
-        texts["cost"] = "unknown" if isnan(figures.cost) else dollars(figures.cost)
+        texts["cost"] = "unknown" if isnan(figures.cost) else short_cost(figures.cost, is_estimate=figures.is_estimate)
         if figures.is_replayed:
             texts["cost"] = "replayed"
     return texts

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from hexdag_lab.core.base.wording import counted, dollars, first_few, size
+from hexdag_lab.core.base.wording import counted, first_few, size, spell_cost
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.agent_calls import Call, CallOutcome, Usage
@@ -111,7 +111,7 @@ def _calls(usage: Usage) -> TableCell:
     ]
     if earlier := usage.calls - len(usage.recent):
         details.append({"text": f"… and {earlier} earlier calls, in the journal", "tone": "dim"})
-    money = dollars(usage.cost)
+    money = spell_cost(usage.cost, is_estimate=usage.is_estimate)
     if any(map(_is_unpriced, usage.recent)):
         money = f"{money} + unknown" if usage.cost else "price unknown"
     parts = [counted(usage.calls, "call"), money]
@@ -125,7 +125,7 @@ def _is_unpriced(call: Call) -> bool:
 
 
 def _call_line(call: Call) -> str:
-    money = "price unknown" if _is_unpriced(call) else dollars(call.cost)
+    money = "price unknown" if _is_unpriced(call) else spell_cost(call.cost, is_estimate=call.is_estimate)
     tokens = f"{call.tokens[0]:,} in, {call.tokens[1]:,} out"
     parts = [f"{call.purpose} {call.about}: {call.outcome}", call.model, tokens, f"{call.seconds:.1f} s"]
     return clean(" · ".join([*parts, "rehearsed" if call.rehearsed else money]), 300)

@@ -9,12 +9,12 @@ from functools import partial
 from IPython.display import display
 
 from hexdag_lab.core.base.safe_text import safe
+from hexdag_lab.core.base.wording import spell_cost
 from hexdag_lab.core.dag.code.source.literals import literal
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.node import SOURCE, NodeSpec
 from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN
 from hexdag_lab.core.machine.model_calls.estimates import one_pass
-from hexdag_lab.core.runs.model_calls import dollars
 from hexdag_lab.lab.kernel import in_kernel, run_variable
 from hexdag_lab.lab.notebook.live_graph import LiveGraph, edit_status
 from hexdag_lab.lab.proposal import ProposalHandle
@@ -142,8 +142,9 @@ class LiveCells:
 
         old = sorted(nodes)
         what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
-        if cost := one_pass(view.state.nodes, old).cost:
-            what += f", whose calls have cost {dollars(cost)}"
+        calls = one_pass(view.state.nodes, old)
+        if calls.cost:
+            what += f", whose calls have cost {spell_cost(calls.cost, is_estimate=calls.estimated > 0)}"
         kept = "the results stay as they are, marked as outdated"
         display(AskWidget(what, propose, label, "Keep results", kept))
 

@@ -112,6 +112,7 @@ class DryCase:
         except Exception as error:  # loading a test runs the user's code
             stored_run = StoredRun(CaseRun("not_checked", f"it could not be graded: {failure_of(error)}"))
         run = replace(stored_run.run, price=self._price(), paid=case.row.cost, has_read_today=playback.has_read_today)
+        run = replace(run, is_estimate=any(call.receipt.is_estimate for call in playback.calls))
         planned = self._recording.planned
         return replace(stored_run, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
 
@@ -161,7 +162,8 @@ def _store(case: WholeCase, run: CaseRun, link: LabLink) -> StoredRun:
 
     results = {stage: result.value for stage, result in case.row.results.items() if result.value is not None}
     pickles = {stage: as_blob(kept) for stage, kept in results.items() if kept.codec not in DATA_CODECS}
-    used = [*results.values(), *(call.receipt.text.batch for call in case.calls if call.receipt.text is not None)]
+    texts = (text for call in case.calls for text in (call.receipt.text, call.receipt.late_text))
+    used = [*results.values(), *(text.batch for text in texts if text is not None)]
     used += [step.outcome.value for step in case.steps if step.outcome is not None and step.outcome.value is not None]
     page = as_blob(values.compress(values.encode({case.row.key: page_entry(case)})))
     return StoredRun(run, page, tuple(kept for kept in dict.fromkeys(used) if kept.blobs), FrozenDict(pickles))

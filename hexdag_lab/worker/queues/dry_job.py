@@ -13,7 +13,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseLeases, WalkerReport
-from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, Grants
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, Grants
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace, Wake
 from hexdag_lab.worker.context import Note, Notes, Say
@@ -77,7 +77,11 @@ class DryJob:
         return self._owners.setdefault(id_, case)
 
     def _end_call(self, receipt: CallReceipt) -> None:
-        if (case := self._owners.pop(receipt.id, None)) is not None:
+        if receipt.is_bill:
+            models = (self._task.calls or CallSettings()).models
+            for each in self._cases.values():
+                each.playback.take_bill(receipt, models)
+        elif (case := self._owners.pop(receipt.id, None)) is not None:
             case.playback.end_call(receipt, time.time())
 
     def _ask_for_money(self, report: CallReport, fresh: tuple[CallIntent, ...]) -> Grants | None:

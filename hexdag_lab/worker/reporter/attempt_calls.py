@@ -46,7 +46,7 @@ from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
 from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
-from hexdag_lab.model_calls.receipts import intent_for, name_for_journal, options_of, receipt_for, route_of
+from hexdag_lab.model_calls.receipts import bill_for, intent_for, name_for_journal, options_of, receipt_for, route_of
 from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from hexdag_lab.model_calls.request import ModelRequest, schema_order
 from hexdag_lab.model_calls.response import ResponseReader
@@ -158,6 +158,9 @@ class CallScope(Activity):
         self.attempt.put(ticket)
         return ticket
 
+    def begin_retrieval(self, request: ModelRequest) -> RetrievalTicket | None:
+        return RetrievalTicket(self, request) if os.getpid() == self.attempt.pid else None
+
     def complain(self, text: str) -> None:
         self.attempt.link.complain(text)
 
@@ -214,6 +217,31 @@ class AttemptTicket(Ticket, PaceableTicket):
         return ended.recorded
 
 
+class RetrievalTicket:
+    """A request for the response of an earlier call. It is no step, and only its usage is reported."""
+
+    def __init__(self, scope: CallScope, request: ModelRequest) -> None:
+        self.scope, self.request = scope, request
+        self.decision: Future[MadeResponse | None] = done_future(None)
+
+    def show(self, response: ResponseReader) -> None:
+        pass
+
+    def end(self, end: CallEnd | None) -> Future[None]:
+        if end is None or end.response is None or end.response.answer.usage is None:
+            return done_future(None)
+        # Its caller waits, so that the next call is held against the true sum.
+        retrieved = _Retrieved(self, end, Future())
+        self.scope.attempt.put(retrieved)
+        return retrieved.recorded
+
+
+class _Retrieved(NamedTuple):
+    ticket: RetrievalTicket
+    end: CallEnd
+    recorded: Future[None]
+
+
 class _Ended(NamedTuple):
     ticket: AttemptTicket
     end: CallEnd | None
@@ -232,7 +260,7 @@ class _AgentIntent(NamedTuple):
     grant: Future[CallGrant]
 
 
-_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | CallReceipt | StepNews | Future[None] | None
+_News = AttemptTicket | _Ended | _Retrieved | _Replayed | _AgentIntent | CallReceipt | StepNews | Future[None] | None
 """A future is set after the next report. None only asks for a look at the map and the waits."""
 
 
@@ -406,6 +434,7 @@ class AttemptCalls:
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
         receipts += self._uncounted_in(news)
+        receipts += filter(None, (self._bill_of(each) for each in news if isinstance(each, _Retrieved)))
         given_up = {each.ticket for each in ended if each.end is None}
         for ticket in given_up:
             self.waits.unpark(ticket)
@@ -435,6 +464,15 @@ class AttemptCalls:
             if self._is_first(f"uncounted {receipt.model}"):
                 self.link.warn_of_uncounted(receipt.model)
         return receipts
+
+    def _bill_of(self, retrieved: _Retrieved) -> CallReceipt | None:
+        ticket, end, _ = retrieved
+        bill = bill_for(uuid4().hex, ticket.request, end, self.settings.models)
+        if bill is None:
+            return None
+        batch = self._store([CallTexts.of(ticket.request, end.response)])
+        text = None if batch is None else CallText(batch)
+        return replace(bill, text=text, is_private=ticket.scope.is_private)
 
     def _send(self, report: CallReport) -> Grants:
         """Add the news of the map and of the waits to a report, and return the lab's reply."""
@@ -637,7 +675,7 @@ def _release_callers(news: list[_News]) -> None:
             each.ticket.close()
         if isinstance(each, _Replayed):
             each.ticket.decision.set_result(each.response)
-        elif isinstance(each, _Ended):
+        elif isinstance(each, _Ended | _Retrieved):
             each.recorded.set_result(None)
         elif isinstance(each, Future):
             each.set_result(None)

@@ -49,11 +49,17 @@ class CaseJobChanged(Event):
 
 @record
 class CaseTestCharged(Event):
-    """Model calls of a test have `reserved` money, or have ended at some `costs`. Both are by their ids."""
+    """Model calls of a test have `reserved` money, or have ended at some `costs`. Both are by their ids.
+
+    Attributes:
+        estimates: Those of the `costs` that are upper bounds. One whose bill may come has the key of its `response`,
+            and under that key `costs` later has the difference.
+    """
 
     test: str
     reserved: FrozenDict[Fraction] = FrozenDict()
     costs: FrozenDict[Fraction] = FrozenDict()
+    estimates: FrozenDict[Fraction] = FrozenDict()
 
 
 @record

@@ -67,7 +67,7 @@ def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) 
     if (job := step.state.case_tests.latest(proposal).job) is None:
         return
     if job.reserved:
-        step.emit(ev.CaseTestCharged, test=proposal, costs=job.reserved)
+        step.emit(ev.CaseTestCharged, test=proposal, costs=job.reserved, estimates=job.reserved)
     step.act(ef.Recall(((job.node, job.fence),)))
     step.emit(ev.CaseJobChanged, test=proposal, change=change, **fields)
 

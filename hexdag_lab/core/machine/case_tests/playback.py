@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.queues.archive import WholeCase
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Question, same_question
 from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace
 
@@ -69,6 +69,7 @@ class Playback:
         )
         cost = sum((call.receipt.cost or FREE for call in self.calls), FREE)
         row = row._replace(steps=tuple(self.steps), calls=tuple(call.receipt.id for call in self.calls), cost=cost)
+        row = row._replace(estimated=sum(call.receipt.has_estimated_cost for call in self.calls))
         return WholeCase(row, tuple(self.steps.values()), tuple(self.calls), FrozenDict(), scopes)
 
     # -- model calls
@@ -107,6 +108,12 @@ class Playback:
         self._outages.pop(intent.step, None)
         if receipt.is_transient:
             self._outages[intent.step] = receipt.error
+
+    def take_bill(self, bill: CallReceipt, models: Models) -> None:
+        """Correct the figures of the call that a bill is for, if it is one of this case."""
+        for position, call in enumerate(self.calls):
+            if call.receipt.response == bill.response:
+                self.calls[position] = call._replace(receipt=call.receipt.with_bill(bill, models))
 
     # -- tool calls and questions
 

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.model_calls.amounts import amount_of
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
-from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReport, Grants, dollars
+from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallReport, Grants, dollars
 from hexdag_lab.core.runs.worker import WorkerState
 
 from .jobs import end_job, end_test
@@ -81,9 +81,20 @@ def _decide_calls(step: Step, test: PastCaseTest, report: CallReport) -> tuple[C
     reserved = test.job.reserved
     ended = {receipt.id: receipt.cost for receipt in report.receipts} | dict.fromkeys(report.unsent, FREE)
     costs = {id_: reserved[id_] if cost is None else cost for id_, cost in ended.items() if id_ in reserved}
+    bounded = (receipt for receipt in report.receipts if receipt.is_estimate or receipt.cost is None)
+    estimates = {receipt.response or receipt.id: costs[receipt.id] for receipt in bounded if receipt.id in costs}
     if costs:
-        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict(costs))
+        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict(costs), estimates=FrozenDict(estimates))
+    for receipt in report.receipts:
+        if receipt.is_bill:
+            _charge_bill(step, step.state.case_tests.latest(test.proposal), receipt)
     return tuple(_reserve(step, step.state.case_tests.latest(test.proposal), intent) for intent in report.intents)
+
+
+def _charge_bill(step: Step, test: PastCaseTest, bill: CallReceipt) -> None:
+    if bill.price is not None and bill.response in test.estimates:
+        difference = bill.price - test.estimates[bill.response]
+        step.emit(ev.CaseTestCharged, test=test.proposal, costs=FrozenDict({bill.response: difference}))
 
 
 def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:

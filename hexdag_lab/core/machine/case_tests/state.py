@@ -99,6 +99,7 @@ class PastCaseTest(NamedTuple):
         shared: The results of the shared nodes that the proposal changes; None for one that was skipped.
         why: Why it has ended early.
         budget: The one that `by` has given it, if any.
+        estimates: The parts of `paid` that are upper bounds, as in `CaseTestCharged`.
     """
 
     number: int
@@ -115,6 +116,7 @@ class PastCaseTest(NamedTuple):
     is_running: bool = True
     why: str = ""
     budget: Fraction | None = None
+    estimates: FrozenDict[Fraction] = FrozenDict()
 
 
 class PastCaseTests(NamedTuple):

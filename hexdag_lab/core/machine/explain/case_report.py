@@ -11,7 +11,7 @@ from typing import Literal
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened
+from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened, spell_cost
 from hexdag_lab.core.evidence.case_summary import CasesSummary, ComparedRow
 from hexdag_lab.core.machine.case_tests.results import has_new_criteria, summary_of, test_of, why_outdated
 from hexdag_lab.core.machine.queues.case_offer import budget_note
@@ -83,7 +83,8 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     summary = summary_of(state, proposal.id)
     if test is None or summary is None:
         return None if proposal.terminal else {**UNTESTED, "about": budget_note(state)}
-    price = f", for {dollars(test.paid)}" if test.paid else ""
+    paid = spell_cost(test.paid, is_estimate=any(test.estimates.values()))
+    price = f", for {paid}" if test.paid else ""
     report = CaseReport(
         status="running" if test.is_running else "ended",
         headline=safe_line(summary.headline),
@@ -139,8 +140,8 @@ def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
     if summary.current_price or summary.proposed_price:
         yield {
             "label": "price of a case",
-            "current": _price(summary.current_price),
-            "proposed": _price(summary.proposed_price),
+            "current": _price(summary.current_price, is_estimate=summary.is_estimate),
+            "proposed": _price(summary.proposed_price, is_estimate=summary.is_estimate),
             "tone": "",
             "note": "",
             "keys": (),
@@ -161,12 +162,13 @@ def _row_tone(summary: CasesSummary, row: ComparedRow) -> CaseTone:
     return "ok" if is_gain and not row.note and not summary.objection else ""
 
 
-def _price(price: Fraction | None) -> str:
+def _price(price: Fraction | None, *, is_estimate: bool) -> str:
     if price is None:
         return "unknown"
+    mark = "≤ " if is_estimate else ""
     if 0.01 <= price < 1:  # whole cents would hide the difference
-        return f"${float(price):.3f}"
-    return dollars(price)
+        return f"{mark}${float(price):.3f}"
+    return f"{mark}{dollars(price)}"
 
 
 def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:

@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from hexdag_lab.core.dag.dag import Dag
-from hexdag_lab.core.dag.diff import PassCost
+from hexdag_lab.core.dag.diff import EstimatedPassCost, PassCost
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.model_calls import FREE
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -45,6 +45,9 @@ def pass_cost(old: GraphPass, new: GraphPass) -> PassCost | None:
     after = _cost_of(new, old)
     if before is None or after is None:
         return None
+    records = (side.finished_record(name) for side in (old, new) for name in side.dag.nodes)
+    if any(rec is not None and rec.calls.estimated for rec in records):
+        return EstimatedPassCost(float(before), float(after))
     return PassCost(float(before), float(after))
 
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, span
+from hexdag_lab.core.base.wording import counted, span, spell_cost
 from hexdag_lab.core.evidence.digits import margin_of, rounded_score
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
@@ -127,7 +127,9 @@ def _about_shard(event: ev.ShardChanged) -> str:
 
 def _about_lost_call(event: ev.ModelCalled) -> str:
     text = f"{event.node or event.source.agent} has lost an answer of {event.call.model}"
-    return f"{text}, which is charged {dollars(event.call.cost)}" if event.call.cost else text
+    if not event.call.cost:
+        return text
+    return f"{text}, which is charged {spell_cost(event.call.cost, is_estimate=event.call.is_estimate)}"
 
 
 def _concerns(event: ev.AnyEvent, node: str) -> bool:

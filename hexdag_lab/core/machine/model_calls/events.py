@@ -35,6 +35,7 @@ class ModelCalled(Event):
     Attributes:
         is_lost: Whether its answer never came, so that it is charged its reservation. If it still comes, a second
             event with the same `call.id` replaces this one.
+        is_billed: Whether it replaces the figures of a call whose usage has come later, as a background response's.
     """
 
     node: str
@@ -42,6 +43,7 @@ class ModelCalled(Event):
     source: CallSource
     call: CallReceipt
     is_lost: bool = False
+    is_billed: bool = False
 
 
 @record
@@ -70,6 +72,7 @@ class StudyCharged(Event):
     study: str
     paid: Fraction
     held: Fraction = Fraction(0)
+    is_estimate: bool = False  #: whether `paid` is an upper bound
 
 
 @record

@@ -123,6 +123,11 @@ def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
 
 
 def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
+    if e.is_billed:
+        return _book_bill(state, e.call)
+    if e.call.response and not e.call.replayed:
+        unbilled = state.ledger.unbilled.set(e.call.response, e.call.id)
+        state = state._replace(ledger=state.ledger._replace(unbilled=unbilled))
     reservation = reservation_of(state, e.call.id)
     key = "" if reservation is None else reservation.key
     is_in_pass = reservation is not None and reservation.place is not None
@@ -131,6 +136,18 @@ def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     if reservation is not None and not e.is_lost:
         state = _record_answer(state, reservation, e)
     return _add_to_pass(state, e.source, e.call)
+
+
+def _book_bill(state: RunState, billed: CallReceipt) -> RunState:
+    """Only the figures change. The call keeps its place among the steps, and its answer for a replay."""
+    entry = state.ledger.entries[billed.id]
+    source, old = entry.source, entry.receipt
+    state = _book(state, entry._replace(receipt=billed))
+    state = state._replace(ledger=state.ledger._replace(unbilled=state.ledger.unbilled.delete(old.response)))
+    rec = state.nodes.get(source.node)
+    if rec is None or not (rec.calls.estimated or rec.calls.unpriced):  # a new pass has begun without it
+        return state
+    return _add_to_pass(_add_to_pass(state, source, old, -1), source, billed)
 
 
 def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCalled) -> RunState:
@@ -176,12 +193,12 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 
 
-def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> RunState:
+def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt, times: int = 1) -> RunState:
     rec = state.nodes.get(source.node)
     if rec is None or receipt.error or not (source.is_walker or rec.fence == source.fence):
         return state
     as_sent = replace(receipt, replayed=False) if receipt.replayed else receipt
-    return state._replace(nodes=state.nodes.set(source.node, rec._replace(calls=rec.calls.plus(as_sent))))
+    return state._replace(nodes=state.nodes.set(source.node, rec._replace(calls=rec.calls.plus(as_sent, times))))
 
 
 def book_agent_call(state: RunState, e: ev.AgentCalled) -> RunState:
@@ -235,9 +252,11 @@ def _node_paced(state: RunState, e: ev.NodePaced) -> RunState:
 def _study_charged(state: RunState, e: ev.StudyCharged) -> RunState:
     ledger = state.ledger
     paid, held = ledger.studies.get(e.study, (FREE, FREE))
-    ledger = ledger._replace(
-        studies=ledger.studies.updated({e.study: (e.paid, e.held)}), held=ledger.held + e.held - held
-    )
+    estimated = ledger.estimated_studies - {e.study}
+    if e.is_estimate:
+        estimated |= {e.study}
+    studies = ledger.studies.updated({e.study: (e.paid, e.held)})
+    ledger = ledger._replace(studies=studies, held=ledger.held + e.held - held, estimated_studies=estimated)
     return state._replace(ledger=ledger, paid=state.paid + e.paid - paid)
 
 

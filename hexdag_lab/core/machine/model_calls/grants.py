@@ -149,10 +149,23 @@ def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> No
 def record_ends(step: Step, report: CallReport) -> None:
     """Journal the calls that have ended. A report is repeated until it is answered, so known ones are skipped."""
     for receipt in report.receipts:
-        if (reservation := reservation_of(step.state, receipt.id)) is not None:
+        if receipt.is_bill:
+            _record_bill(step, receipt)
+        elif (reservation := reservation_of(step.state, receipt.id)) is not None:
             _record(step, reservation, _with_reserved_price(receipt, reservation))
     if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
         step.emit(ev.CallsReserved, released=released)
+
+
+def _record_bill(step: Step, bill: CallReceipt) -> None:
+    """Any node may fetch a response, and any number of times. Only the first bill finds its call."""
+    ledger = step.state.ledger
+    entry = ledger.entries.get(ledger.unbilled.get(bill.response) or "")
+    if entry is None:
+        return
+    receipt = entry.receipt.with_bill(bill, ledger.models)
+    source = entry.source
+    step.emit(ev.ModelCalled, node=source.node, version=entry.version, source=source, call=receipt, is_billed=True)
 
 
 def _with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> CallReceipt:

@@ -112,6 +112,8 @@ class CallLedger(NamedTuple):
         guarded: The nodes that a cell has started again, with the expected price of an item, or of the whole node.
         holds: The nodes that wait for a person before they spend more.
         earlier_prices: Those that nodes had in other runs of the notebook. They guard a node that has none here.
+        unbilled: The ids of the calls whose usage is still to come, by the `response` of their receipts.
+        estimated_studies: The studies whose costs include an upper bound.
     """
 
     models: Models = DEFAULT_MODELS
@@ -130,6 +132,8 @@ class CallLedger(NamedTuple):
     earlier_prices: FrozenDict[Fraction] = FrozenDict()
     refused_cases: frozenset[str] = frozenset()
     item_costs: FrozenDict[Overlay[Fraction]] = FrozenDict()
+    unbilled: PackedMap[str] = PackedMap()
+    estimated_studies: frozenset[str] = frozenset()
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

@@ -72,7 +72,9 @@ def cost_of(ledger: CallLedger, passes: Iterable[NodePass]) -> CostOfPass | None
     )
     prices = [receipt.price for receipt in receipts if receipt.price is not None]
     dollars = float(sum(prices, FREE)) if len(prices) == len(receipts) else None
-    return CostOfPass(len(receipts), dollars, seconds, tuple(sorted({receipt.model for receipt in receipts})))
+    models = tuple(sorted({receipt.model for receipt in receipts}))
+    is_estimate = any(receipt.is_estimate for receipt in receipts)
+    return CostOfPass(len(receipts), dollars, seconds, models, is_estimate=is_estimate)
 
 
 def too_many_failures(failed: int, total: int, what: str) -> str:

@@ -20,6 +20,7 @@ from hexdag_lab.core.machine.model_calls.ledger import CallEntry, RecordedAnswer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
 from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.core.runs.value import Kept
 
 from .table import queue_of
@@ -108,11 +109,16 @@ def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
     ledger = ledger._replace(
         entries=ledger.entries.delete(*(call.id for call in calls)),
         answers=ledger.answers.delete(*(key for case in cases for key in case.answers)),
+        unbilled=ledger.unbilled.delete(*(call.response for call in calls if _is_unbilled(state, call))),
     )
     # A late vote or a judgement needs its request, so those are only compressed.
     requests = [step.request for case in cases for step in case.steps if step.request]
     state = state._replace(proposals=pack(state.proposals, requests), questions=pack(state.questions, requests))
     return state._replace(queue=queue, ledger=ledger, steps=_without_steps(state.steps, cases))
+
+
+def _is_unbilled(state: RunState, call: CallReceipt) -> bool:
+    return bool(call.response) and state.ledger.unbilled.get(call.response) == call.id
 
 
 def _small_row(case: WholeCase, page: Kept) -> CaseRecord:

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, reserva
 from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.core.runs.model_calls import FREE
+from hexdag_lab.core.runs.model_calls import FREE, CallReceipt
 from hexdag_lab.core.runs.ratings import CheckColumn
 from hexdag_lab.core.runs.run import backoff
 from hexdag_lab.core.runs.steps import StepPlace
@@ -251,17 +251,26 @@ def _follow_calls(before: RunState, state: RunState, ids: Iterable[str]) -> RunS
             continue
         if (case := queue_of(state).cases.get(entry.source.item)) is None:
             continue
+        calls = case.calls
         if old is not None:
-            calls = tuple(call for call in case.calls if call != id_)
-            case = case._replace(calls=calls, cost=case.cost - (old.receipt.cost or 0))
+            case = _with_cost(case, old.receipt, -1)
+            calls = tuple(call for call in calls if call != id_)
         if new is not None:
-            case = case._replace(calls=(*case.calls, id_), cost=case.cost + (new.receipt.cost or 0))
+            case = _with_cost(case, new.receipt, 1)
+            calls = (*calls, id_)
+        if old is None or not old.receipt.response:  # a late bill moves no call
+            case = case._replace(calls=calls)
         if (reservation := reservation_of(before, id_)) is not None and reservation.place is not None:
             case = _with_scope(case, reservation.place)
             if reservation.amount and reservation.amount > queue_of(state).max_reserved:
                 state = state._replace(queue=queue_of(state)._replace(max_reserved=reservation.amount))
         state = _with_row(state, case)
     return state
+
+
+def _with_cost(case: CaseRecord, receipt: CallReceipt, times: int) -> CaseRecord:
+    cost = case.cost + times * (receipt.cost or 0)
+    return case._replace(cost=cost, estimated=case.estimated + times * receipt.has_estimated_cost)
 
 
 QUEUE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {

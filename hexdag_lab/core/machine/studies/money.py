@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, spell_cost
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
@@ -88,7 +88,8 @@ def why_out_of_money(state: RunState) -> str:
     """Say that a study has to end for lack of money; empty if it does not."""
     if not state.ledger.refused:
         return ""
-    return f"its calls have cost {dollars(state.paid)}, and the money for its search is used up"
+    cost = spell_cost(state.paid, is_estimate=state.ledger.totals.estimated > 0)
+    return f"its calls have cost {cost}, and the money for its search is used up"
 
 
 def charge_run(step: Step, before: RunState) -> None:
@@ -97,7 +98,8 @@ def charge_run(step: Step, before: RunState) -> None:
     has_budget = study_of(state).terms.calls.has_budget
     if state.paid != before.paid or (has_budget and state.ledger.held != before.ledger.held):
         held = state.ledger.held if has_budget else FREE
-        step.act(ef.Send(parent_of(state.run), ms.ChargeStudy(step.at, state.run, state.paid, held)))
+        charge = ms.ChargeStudy(step.at, state.run, state.paid, held, is_estimate=state.ledger.totals.estimated > 0)
+        step.act(ef.Send(parent_of(state.run), charge))
 
 
 # -- in the study's run
@@ -115,4 +117,4 @@ def tell_room(step: Step, m: ms.AskRoom) -> None:
 
 
 def record_charge(step: Step, m: ms.ChargeStudy) -> None:
-    step.emit(ev.StudyCharged, study=m.study, paid=m.paid, held=m.held)
+    step.emit(ev.StudyCharged, study=m.study, paid=m.paid, held=m.held, is_estimate=m.is_estimate)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, dollars, shortened, span
+from hexdag_lab.core.base.wording import counted, short_cost, shortened, span
 from hexdag_lab.core.evidence.digits import rounded_as_printed, rounded_change
 
 from .version import FileVersion
@@ -169,7 +169,8 @@ def _costs(versions: Sequence[FileVersion]) -> list[str]:
         if cost is None:
             costs.append("")
         else:
-            costs.append(span(cost.seconds, digits=2) if cost.dollars is None else dollars(cost.dollars))
+            price = "" if cost.dollars is None else short_cost(cost.dollars, is_estimate=cost.is_estimate)
+            costs.append(price or span(cost.seconds, digits=2))
     return costs
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.base.wording import counted, dollars
+from hexdag_lab.core.base.wording import counted, spell_cost
 from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.evidence.finding import Finding, caution, remark
 from hexdag_lab.core.runs.model_calls import Models
@@ -67,8 +67,9 @@ class PromptRuns:
         if not self._sent:
             return
         text = f"This check has sent {counted(len(self._sent), 'call')}"
-        if price := cost_of(self._sent, self.table.models).dollars:
-            text += f", for {dollars(price)}"
+        cost = cost_of(self._sent, self.table.models)
+        if cost.dollars:
+            text += f", for {spell_cost(cost.dollars, is_estimate=cost.is_estimate)}"
         if is_notebook(self._request.file.name) and is_unrecorded_kernel():
             text += ", besides those of your cells. To pay only once, put `%load_ext hexdag_lab` in your first cell"
         yield remark("model_calls", text)

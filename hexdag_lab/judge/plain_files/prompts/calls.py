@@ -146,7 +146,8 @@ def cost_of(calls: Sequence[RecordedCall], models: Models) -> CostOfPass:
     names = tuple(dict.fromkeys(call.receipt.model for call in calls))
     seconds = round(sum(receipt.seconds for receipt in receipts), 2)
     elapsed = _elapsed_time(call for call in calls if not call.has_failed)
-    return CostOfPass(len(receipts), dollars, seconds, names, round(elapsed, 2))
+    is_estimate = any(receipt.is_estimate for receipt in receipts)
+    return CostOfPass(len(receipts), dollars, seconds, names, round(elapsed, 2), is_estimate)
 
 
 def _elapsed_time(calls: Iterable[RecordedCall]) -> float:
