@@ -90,7 +90,7 @@ class Handle(NamedTuple):
         return values.encode(self.value)
 
     def apart(self) -> Handle:
-        """The same."""
+        """Return this handle itself, because its value cannot be copied."""
         return self
 
 

@@ -109,10 +109,13 @@ class CheckColumn(NamedTuple):
         return CaseCheck(passed, self.reasons.get(str(number), ""), self.is_judge, mark == POSTPONED)
 
     def with_checks(self, checks: Mapping[int, CaseCheck]) -> CheckColumn:
+        """Return the column with this test's results for some cases, which are given by their numbers."""
+        # One byte for each case, at the case's number. Cases in between that have no result yet are untested.
         marks = bytearray(self.marks).ljust(max(checks) + 1, bytes([UNTESTED]))
         for number, check in checks.items():
             mark = {True: PASSED, False: FAILED, None: NOT_CHECKED}[check.passed]
             marks[number] = POSTPONED if check.is_postponed else mark
+        # None removes the reason of an earlier result.
         reasons = self.reasons.update({str(number): check.why or None for number, check in checks.items()})
         is_judge = self.is_judge or any(check.is_judge for check in checks.values())
         return self._replace(marks=bytes(marks), reasons=reasons, is_judge=is_judge)

@@ -36,14 +36,17 @@ class ValueFlows:
             self.aliases[name.lstrip(".")].add(alias)
 
     def _note_function(self, function: Function, changes: set[ast.expr]) -> None:
+        """Follow values through a function, so that a change inside it counts for what its callers pass.
+
+        In `def tune(options): options["seed"] = 1`, the parameter stands for `tune(…)`, which is therefore changed."""
         given = {node.arg: f"{function.name}(…)" for node in ast.walk(function.args) if isinstance(node, ast.arg)}
         given["self"] = f"{function.name}(self)"
         for node in ast.walk(function):
-            if node in changes:
+            if node in changes:  # it changes an argument in place
                 self.changed.update(given[name] for name in names_along(node) if name in given)
-            if isinstance(node, ast.Return) and node.value:
+            if isinstance(node, ast.Return) and node.value:  # its result may be any value that it names here
                 self._note(names_along(node.value), result_of(function))
-            for value, alias in _passed_on(node):
+            for value, alias in _passed_on(node):  # it gives an argument another name
                 self._note([given[name] for name in names_along(value) if name in given], alias)
 
 

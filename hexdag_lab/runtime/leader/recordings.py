@@ -20,15 +20,17 @@ from hexdag_lab.worker.queues.finished import tools_in
 
 
 def with_recordings(task: Task, state: RunState, shipping: Shipping) -> Task:
-    """This blocks."""
+    """Return a test's task with the recorded steps of its past cases, from which the worker replays them.
+
+    It reads the archive, so call it off the controller's loop. A case that cannot be read is marked as missing."""
     test = state.case_tests.with_job(task.fence)
     if test is None or test.job is None:  # it has ended in the step that submitted it
         return task
-    then = proposed_state(state, test) if task.proposed_in else state
+    tested_state = proposed_state(state, test) if task.proposed_in else state
     recordings = []
     for key in test.job.keys:
         try:
-            recordings.append(_recording_of(state, test.cases[key], (then or state).dag, shipping))
+            recordings.append(_recording_of(state, test.cases[key], (tested_state or state).dag, shipping))
         except (HexdagError, OSError) as error:
             recordings.append(CaseRecording.missing(key, f"{UNREADABLE}: {error}"))
     return task._replace(recordings=tuple(recordings))

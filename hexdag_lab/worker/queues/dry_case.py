@@ -103,7 +103,7 @@ class DryCase:
         return failure == HAS_EFFECTS
 
     def finish(self, link: LabLink, world: Services) -> StoredRun:
-        """Grade the run, and store its record. This blocks."""
+        """Grade the run, and store its record. Both take time, so call it off the event loop."""
         playback = self.playback
         case = playback.as_case(self.row)
         try:

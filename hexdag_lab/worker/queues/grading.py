@@ -52,7 +52,9 @@ def grade(
     tests: Mapping[str, Callable[..., Any]],
     context: GradingContext,
 ) -> CaseRun:
-    """Return the outcome of a dry run that has passed all stages, without its price. This blocks.
+    """Return the outcome of a dry run that has passed all stages, without its price.
+
+    It calls the user's tests, so it must not run on an event loop.
 
     `recorded` is the real case. Tests that it could pass by doing nothing, or by a tool's new name, are not checked.
     """
@@ -85,7 +87,7 @@ def grade(
 
 
 def run_test(name: str, test: Callable[..., Any], case: FinishedCase, context: GradingContext) -> CaseCheck:
-    """Call a test under the guards of a dry run. This blocks, and never raises."""
+    """Call a test under the guards of a dry run, and wait for its answer. An error in the test is not raised."""
     tap.install()
     install_guards()
     thread = _TestThread(name, test, case, context)

@@ -48,7 +48,9 @@ def dry_scope() -> StepScope | None:
 
 
 def list_call(scope: StepScope, call: HeldCall) -> None:
-    """Record a step that has ended already."""
+    """Add a call that a dry run has already held back to the scope's steps, so that people see it in the list.
+
+    The lab only records steps that were announced. So this announces it late, and reports its end at once."""
     calls = scope.calls
     assert calls is not None
     scope.attempt.has_used_dry_run = True
@@ -66,7 +68,7 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     if call.error:
         outcome = StepOutcome("raised", error=call.error)
     try:
-        if wait(ticket.decision).kind == "run":
+        if wait(ticket.decision).kind == "run":  # only then does the lab expect an outcome
             ended = ToolEnded(ticket, outcome, Future())
             calls.attempt.put(ended)
             wait(ended.recorded)

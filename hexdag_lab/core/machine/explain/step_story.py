@@ -30,7 +30,7 @@ def about_step(event: StepEvent) -> str:
         case ev.StepReached(state="running") if event.step.correction is not None:
             return f"{event.node} runs {event.step.name} as {event.step.correction.by} has corrected it"
         case ev.StepReached(state="done") if event.step.kind == "action" and event.request:
-            return f"{event.node} does not run {event.step.name}: it was done, by the answer to {event.request}"
+            return f"{event.node} does not run {event.step.name}: the answer to {event.request} says that it was done"
         case ev.StepReached(state="running") if event.approved_by:
             return f"{event.node} runs {event.step.name}, approved by {', '.join(event.approved_by)}"
         case ev.StepEnded() if event.outcome.state == "unknown":

@@ -49,8 +49,8 @@ def _stage_problem(dag: Dag, graph: QueueGraph, name: str) -> tuple[str, str] | 
         text = "has no map below it. In a queue it would run once for each case, and never see the others"
         return text, "give it each=, or leave it out and compute totals from the queue's cases.to_pandas()"
     if spec.each is not None and (items := _goes_over(dag, name)) not in (graph.source, *graph.stages):
-        text = f"depends on the cases, but goes over {items}"
-        return text, f"let it go over the cases, and loop over {items} inside its function"
+        text = f"runs once for each case, so its each= cannot also map over {items}"
+        return text, f"point each= at the cases, and loop over {items} inside its function"
     return None
 
 

@@ -52,7 +52,10 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
         return None
     old = min(removed)
     new = min(acting)
-    text = f"case {case.key!r} has finished {old}, which had effects=True, and the new stage {new} may repeat them"
+    text = (
+        f"retrying case {case.key!r} could act twice: it has already run {old}, a stage with effects=True that is "
+        f"gone now, and the new stage {new} may do the same again"
+    )
     fix = f"name that stage {old} again, and retry; or, to run all stages once more, add the case under a new key"
     return Refused(text, rule="case-state", fix=fix)
 

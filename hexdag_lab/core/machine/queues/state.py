@@ -178,7 +178,10 @@ class QueueState(NamedTuple):
         return self._replace(arrivals=(*self.arrivals[:-1], *pages))
 
     def with_cases(self, cases: Iterable[CaseRecord]) -> QueueState:
-        """Return the table with new or changed rows, and with its counts and lists up to date."""
+        """Return the state with these cases added or replaced.
+
+        Four indexes are updated with the table, so that no decision has to scan it: the `counts` by state and stage,
+        the cases that each walker holds, and the waiting cases that have not begun (`fresh`) or have (`resumed`)."""
         rows = {case.key: case for case in cases}
         queue = self
         counts = Counter(dict(self.counts.items()))

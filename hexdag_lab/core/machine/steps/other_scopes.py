@@ -125,7 +125,9 @@ def _earlier_names(state: RunState, node: str, intent: StepIntent) -> list[str]:
 
 
 def _find_question(state: RunState, node: str, ask: Ask) -> Question | None:
-    """All items share one question. A no holds until the node starts again."""
+    """All items share one question. A no holds until the node starts again.
+
+    A stored question is found by its text, so rewording one would ask people again after an upgrade."""
     awaited = state.steps.awaited
     began = state.nodes[node].began
     same = (each for each in state.questions.values() if each.node == node and each.ask == ask)
