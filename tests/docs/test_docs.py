@@ -37,7 +37,7 @@ RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page
 LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 JUDGE_ARCHITECTURE = ROOT / "docs" / "judge" / "architecture.md"
-NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md"]
+NAMED = [ARCHITECTURE, JUDGE_ARCHITECTURE, ROOT / "CONTRIBUTING.md", ROOT / "tests" / "README.md"]
 
 
 def name(page: Path) -> str:

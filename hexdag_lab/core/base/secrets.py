@@ -2,6 +2,8 @@
 
 `dag/code/secrets.py` applies these rules to Python, and `data_secrets.py` to data. Masked code runs in the sandbox,
 so a mask on an ordinary text does harm: an ambiguous name such as `key` needs a value that looks random.
+
+Always mask a text before shortening it, because a part of a secret is no longer recognised.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The options of a node: which values are valid, and how they enter its digest."""
+"""The options of a node: which values are valid, and how they enter its digest.
+
+An option enters a node's digest only if it is set, and its keys only if results depend on it.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,8 @@
 4. Any other upstream only sets the order.
 
 A map gets its items by name only, and rule 2 never takes the parameter that is left for the item.
+
+A change of these rules must leave existing graphs their wires.
 """
 
 from __future__ import annotations

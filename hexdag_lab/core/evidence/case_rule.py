@@ -2,6 +2,10 @@
 
 An unchanged agent "fixes" a quarter of its failures when it is asked again. So the two sides are compared with each
 other, and a difference only counts if it shows in each of four pairs of runs.
+
+Neither side is ever compared with the recording, and rated cases stay out of the verdict. After a change, run
+`tests/queues/test_case_rule.py` and `tests/queues/test_tested_proposals.py`, and measure
+`tests/benchmarks/case_verdicts.py` again.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Instructions to the outside world. They are carried out after the events that caused them are in the journal."""
+"""Instructions to the outside world. They are carried out after the events that caused them are in the journal.
+
+`runtime.leader.effect_handlers` has a handler for each. Whatever comes of an effect returns to the core as a message.
+"""
 
 from __future__ import annotations
 

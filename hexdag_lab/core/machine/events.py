@@ -2,6 +2,8 @@
 
 Each has `seq` (1, 2, 3, ... within the run), `at` (unix seconds) and `kind`; those about a node have `node` and the
 `version` of the graph at that time, else these are None.
+
+A new field needs a default, so that old journals still fold. `UNHOOKED` lists the events that agents are not shown.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """The input of the state machine: commands, which may be refused, and reports, which may be stale. All have `at`, unix
 seconds.
+
+`decide` must answer each of them in every state.
 """
 
 from __future__ import annotations

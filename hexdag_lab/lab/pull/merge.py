@@ -3,6 +3,8 @@
 The version is found for each function, helper and setting by itself, by the digest of its syntax tree. What the file
 has from an earlier version is replaced. What the run has never had is the owner's edit: it stays, and is a conflict if
 the run has changed the same thing.
+
+No byte outside the merged changes may change.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A diff as screens show it. Cards are made again at every update, so each diff is computed once and sent once."""
+"""A diff as screens show it. Cards are made again at every update, so each diff is computed once and sent once.
+
+Voters approve what they see, so no screen may fold or cut a line of a diff, or parse it as markup.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`Watch`: finds the files that one attempt has read, from what was observed, mentioned, handed on and declared."""
+"""`Watch`: finds the files that one attempt has read, from what was observed, mentioned, handed on and declared.
+
+It reads the disk, so it must never run on the controller's loop.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 A coroutine is cancelled. For other functions, an exception is raised in their thread, at the next line of Python. That
 does not stop a call that stays in C code (a `sleep`, a query, a long computation). Such a thread is called a *stray*.
 It is counted and reported, and its process should be restarted.
+
+An attempt awaits only through `RunningCall.result`, and waits for the lab only inside `off_the_loop`.
 """
 
 from __future__ import annotations

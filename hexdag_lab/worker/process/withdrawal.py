@@ -1,4 +1,7 @@
-"""`Withdrawal`: stops an attempt whose result nobody wants any more, and frees its slot."""
+"""`Withdrawal`: stops an attempt whose result nobody wants any more, and frees its slot.
+
+The exception that stops it is raised only inside the user's call, only once, and never during its clean-up.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Installs the guards of dry runs, and hands them on to child processes.
 
 A real run may share this process, so its own environment is never changed. Each child is marked as it starts.
+
+For the same reason, each guard looks at its caller's scope. `tests/tools/test_dry_run_guards.py` tests them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""How a proposal turned out: what it did to the objective, and what that says about its voters."""
+"""How a proposal turned out: what it did to the objective, and what that says about its voters.
+
+Trust is computed from the journal, so after any change here, old journals must still give the same trust.
+"""
 
 from __future__ import annotations
 

@@ -16,6 +16,8 @@ A signature is Ed25519 over canonical JSON (RFC 8785). A ballot has these fields
 
 The other types are "hexdag-lab proposal 1" (with `base`, `apply_from` and `priority`), "hexdag-lab answer 1" (with
 `question` and `value`), "hexdag-lab rating 1" (with `case` and a hash of the `rating`) and "hexdag-lab trial 1".
+
+The signatures in old journals must still verify, so what a released type signs never changes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""What is replayed when a scope starts again. `RULES` is the only place that says so."""
+"""What is replayed when a scope starts again. `RULES` is the only place that says so.
+
+No action is repeated or skipped unless a person says so. After a change, keep the table in docs/tools.md ("What runs
+again, and when") true, and run `tests/tools/test_restarts.py` and `tests/simulation/test_real_lab.py`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`Driver`: the way from a file to its open study, the same for `hx.improve`, the command and the demo."""
+"""`Driver`: the way from a file to its open study, the same for `hx.improve`, the command and the demo.
+
+Those three only show what it does, and its `plan` needs no lab.
+"""
 
 from __future__ import annotations
 
