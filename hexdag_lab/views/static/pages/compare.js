@@ -118,8 +118,8 @@ function Found({ data }) {
   ];
   if (!is_of_file) return [values, code, nodes];
   // Between two runs, the diff has our nodes too.
-  const isHers = [one, two].every((side) => /^v\d+$/.test(side));
-  return [isHers && code, html`<${Internals}>${values}${!isHers && code}${nodes}<//>`];
+  const isOfVersions = [one, two].every((side) => /^v\d+$/.test(side));
+  return [isOfVersions && code, html`<${Internals}>${values}${!isOfVersions && code}${nodes}<//>`];
 }
 
 /** @param {{ label: string, value: string, versions: string[], runs: string[], pick: (value: string) => void }} props */

@@ -178,14 +178,14 @@ function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
 }
 
 function Row({ entry, flags }: { entry: Entry; flags: string[] }) {
-  const isHers = entry.number === 0;
+  const isBaseline = entry.number === 0;
   const [remark, tone] = REMARKS[entry.outcome] ?? [entry.same_as && "a repeat", "dim"];
   return (
     <tr class={entry.outcome === "best" ? "is-best" : ""}>
-      <td class="dim">{isHers ? "you" : entry.by}</td>
-      <td class="dim">{!isHers && entry.id}</td>
+      <td class="dim">{isBaseline ? "you" : entry.by}</td>
+      <td class="dim">{!isBaseline && entry.id}</td>
       <td>
-        {isHers ? "Your code as it is" : entry.reason || "No reason given"}
+        {isBaseline ? "Your code as it is" : entry.reason || "No reason given"}
         {entry.state === "running" && entry.workers && <span class="dim"> · on {entry.workers}</span>}
         {(entry.state === "failed" || entry.state === "stopped") && <div class="dim">{entry.error}</div>}
         {flags.map((text) => (
@@ -198,7 +198,7 @@ function Row({ entry, flags }: { entry: Entry; flags: string[] }) {
       <td class="score">
         <Figure text={entry.figures?.score ?? ""} />
       </td>
-      <td class={`remark-word ${tone}`}>{!isHers && remark}</td>
+      <td class={`remark-word ${tone}`}>{!isBaseline && remark}</td>
     </tr>
   );
 }
