@@ -305,6 +305,8 @@ _SINCE_0_8 = {
     "json_text": "support.json_text",
     "new_interpreter": "support.new_interpreter",
     "plain_files": "judge.plain_files",
+    "plain_files.running.first_run.her_number": "judge.plain_files.running.first_run.same_score",
+    "plain_files.running.splitters.her_folds": "judge.plain_files.running.splitters.by_splitter",
     "standard_types": "support.standard_types",
     "step_tickets": "support.step_tickets",
     "text_files": "support.text_files",

@@ -14,7 +14,7 @@ from hexdag_lab.core.evidence.file_check import BaseComparison
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.row_text import count_line
 from hexdag_lab.judge.file_changes.history.code import FileCode, is_same_version, settings_texts
-from hexdag_lab.judge.file_changes.history.diffs import cells_of_hers, pair_cells
+from hexdag_lab.judge.file_changes.history.diffs import pair_cells, user_cells_of
 from hexdag_lab.judge.file_changes.history.text import (
     failed_check_of,
     is_fix,
@@ -142,7 +142,7 @@ def present_prompts(code: FileCode, present: FileCode | None) -> Prompts:
     if present is None:
         return code.prompts
     now = dict(present.prompts)
-    pairs = pair_cells(cells_of_hers(code.cells), cells_of_hers(present.cells))
+    pairs = pair_cells(user_cells_of(code.cells), user_cells_of(present.cells))
     return tuple((old, now[new]) for old, new in pairs if old is not None and new in now)
 
 
@@ -176,8 +176,8 @@ def code_diff(old: FileCode | None, new: FileCode, labels: tuple[str, str], pres
 
 
 def _cell_texts(old: FileCode, new: FileCode, prompts: Prompts) -> Iterator[tuple[str, str, str]]:
-    before = cells_of_hers(old.cells)
-    after = cells_of_hers(new.cells)
+    before = user_cells_of(old.cells)
+    after = user_cells_of(new.cells)
     for was, now in pair_cells(before, after):
         title = "a removed cell" if now is None else place(new.path.name, now, prompts=prompts)
         yield title, before.get(was or 0, "").rstrip(), after.get(now or 0, "").rstrip()

@@ -173,7 +173,7 @@ def test_nullable_and_arrow_columns_get_their_features(backend):
 
 
 @pytest.mark.slow
-def test_a_category_that_she_has_numbered_gets_its_means():
+def test_a_category_that_the_user_has_numbered_gets_its_means():
     text = 'df["store"] = pd.factorize(df["store"])[0]\nX = df[["a", "store"]]\n' + SPLIT + RIDGE
     script = Script(text, tickets())
     recipe = script.search(store="used", note="hidden")
@@ -182,7 +182,7 @@ def test_a_category_that_she_has_numbered_gets_its_means():
 
 
 @pytest.mark.slow
-def test_lines_that_widen_her_matrices_stay_out_of_the_cell_of_her_model():
+def test_lines_that_widen_the_matrices_stay_out_of_the_cell_of_the_model():
     recipe = Script(WAYS["scaled"][0], tickets()).search()
     route = recipe.route
     route = route._replace(target=route.target._replace(region=2), model=route.model._replace(region=2))
@@ -199,7 +199,7 @@ def test_a_text_that_only_names_rows_with_one_label_is_not_encoded():
 
 
 @pytest.mark.slow
-def test_the_encoder_of_a_small_category_is_saved_with_her_model():
+def test_the_encoder_of_a_small_category_is_saved_with_the_model():
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     text = Script(BY_LIST + RIDGE, table, later="joblib.dump(model, 'model.pkl')").improve()
     assert '(OneHotEncoder(handle_unknown="ignore", sparse_output=False), ["shop"])' in text
@@ -260,7 +260,7 @@ def test_a_table_with_gaps_in_most_columns_gets_each_line_once():
         'ColumnTransformer([\n    ("numbers", scaler, ["a"]),\n])',
     ],
 )
-def test_her_transformer_gets_a_dense_matrix_however_it_is_laid_out(transformer):
+def test_the_transformer_gets_a_dense_matrix_however_it_is_laid_out(transformer):
     text = f"prepare = {transformer}\nmodel = make_pipeline(prepare, HistGradientBoostingRegressor())\n"
     route = StepRoute(FeatureSite(1, "", ("df",)), model=ModelPlace(1, ("model",), 0))
     written = write_steps({1: text}, route, [Feature("note_tfidf", "", ("note",), step="words")])[1]

@@ -69,7 +69,7 @@ def test_rows_that_are_typed_within_a_block_would_lack_the_columns_too(block):
 
 
 @pytest.mark.slow
-def test_a_category_goes_to_her_encoder_if_she_has_one():
+def test_a_category_goes_to_the_existing_encoder_if_there_is_one():
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     assert Script(TRANSFORMER + SPLIT, table).improve() == TRANSFORMER.replace('"size"', '"size", "shop"') + SPLIT
 
@@ -157,7 +157,7 @@ def test_a_ratio_has_a_short_name_and_no_coordinate(left, right, ratios):
     ("between", "are_together"),
     [("", True), ('df["b"] = df["b"].abs()\n', True), ('df["shop"] = df["shop"].str.upper()\n', False)],
 )
-def test_the_lines_of_an_encoder_stay_together_unless_she_changes_its_column_below(between, are_together):
+def test_the_lines_of_an_encoder_stay_together_unless_the_user_changes_its_column_below(between, are_together):
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     script = Script(f'features = ["a", "b"]\n{between}X = df[features]\n{SPLIT}', table)
     recipe = Script(f'features = ["a", "b"]\nX = df[features]\n{SPLIT}', table).search()
@@ -244,7 +244,7 @@ def test_columns_that_are_chosen_by_position_are_an_obstacle():
 
 
 @pytest.mark.slow
-def test_lines_join_her_features_in_her_style_also_after_the_model_has_changed():
+def test_lines_join_the_features_in_their_style_also_after_the_model_has_changed():
     text = "df['d'] = df['b'].abs()\n\n# the inputs\nX = df[[\n    'a',\n    'd',  # new\n]]\n" + SPLIT
     recipe = Script(text, orders(lambda table: table.a * table.b)).search()
     expected = text.replace("abs()\n", "abs()\ndf['a_times_b'] = df['a'] * df['b']\n")
@@ -277,7 +277,7 @@ def test_a_function_still_leaves_the_frame_of_its_caller_alone(function):
 
 
 @pytest.mark.slow
-def test_a_part_of_the_index_does_not_join_her_list_of_columns():
+def test_a_part_of_the_index_does_not_join_the_list_of_columns():
     table = orders(weekend)
     table.index = pd.to_datetime(table.pop("day"))
     text = 'WEATHER = ["a", "b"]\nX = df[WEATHER].copy()\nX = X.dropna()\n'

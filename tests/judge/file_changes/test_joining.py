@@ -89,14 +89,14 @@ NO_ROOM = {
 
 
 @pytest.mark.parametrize("cells", JOINED.values(), ids=JOINED)
-def test_her_block_is_repeated_for_the_new_model(tmp_path, cells):
+def test_the_original_block_is_repeated_for_the_new_model(tmp_path, cells):
     tidying = tidied(tmp_path, *cells)
-    assert (tidying.keeps_hers, listed(tidying)) == (True, [])
+    assert (tidying.keeps_user_model, listed(tidying)) == (True, [])
     assert not loses_member(*change_of(tmp_path, *cells))
 
 
 @pytest.mark.parametrize("later", NO_ROOM.values(), ids=NO_ROOM)
-def test_a_comparison_without_room_for_a_further_model_would_lose_hers(tmp_path, later):
+def test_a_comparison_without_room_for_a_further_model_would_lose_the_original(tmp_path, later):
     assert loses_member(*change_of(tmp_path, SVM, BLOCK, later))
 
 
@@ -105,31 +105,31 @@ def test_a_comparison_without_room_for_a_further_model_would_lose_hers(tmp_path,
 )
 def test_a_model_that_is_no_member_of_a_comparison_is_replaced(tmp_path, above):
     cells = above, f"«rf→lgbm» = {FOREST}\n«rf→lgbm».score(T)"
-    assert not tidied(tmp_path, *cells).keeps_hers
+    assert not tidied(tmp_path, *cells).keeps_user_model
     assert not loses_member(*change_of(tmp_path, *cells))
 
 
-def test_the_lines_of_her_block_and_of_the_copy_are_recorded(tmp_path):
+def test_the_lines_of_the_original_block_and_of_the_copy_are_recorded(tmp_path):
     assert tidied(tmp_path, SVM, BLOCK).repeated == ([2, 2, 2, 2, 5, 5], [2, 1, 1, 2, 4, 4])
 
 
-def test_her_heading_is_still_true_and_her_conclusion_is_listed(tmp_path):
+def test_the_heading_is_still_true_and_the_conclusion_is_listed(tmp_path):
     cells = SVM, "md ## Random forest", BLOCK, "md The random forest wins."
     assert listed(tidied(tmp_path, *cells)) == [("stale_text", 4)]
 
 
 @pytest.mark.parametrize("top", ["", "# My job\n"], ids=["as it was", "edited"])
-def test_a_repeated_block_is_pulled_and_taken_back_although_her_next_block_is_much_like_it(top):
-    hers, new, rival = (f"m = {name}()\nm.fit(X)\nprint(m.score(T))\n" for name in ("SVR", "Ridge", "Lasso"))
-    before, after = f"X = read()\n{hers}\n{rival}", f"X = read()\n{hers}\n{new}\n{rival}"
+def test_a_repeated_block_is_pulled_and_taken_back_although_the_next_block_is_much_like_it(top):
+    original, new, rival = (f"m = {name}()\nm.fit(X)\nprint(m.score(T))\n" for name in ("SVR", "Ridge", "Lasso"))
+    before, after = f"X = read()\n{original}\n{rival}", f"X = read()\n{original}\n{new}\n{rival}"
     plan = SimpleNamespace(context=CodeContext(whole=WholeFile(((1, before),))))
-    history = [hers, f"{hers}\n{new}"]
+    history = [original, f"{original}\n{new}"]
     assert merge_blocks("a.py", top + before, {2: history}, plan) == top + after
     assert merge_blocks("a.py", top + after, {2: history}, plan) == top + after
-    assert merge_blocks("a.py", top + after, {2: [*history, hers]}, plan) == top + before
+    assert merge_blocks("a.py", top + after, {2: [*history, original]}, plan) == top + before
 
 
-def test_a_label_that_her_app_uses_gets_a_further_one(tmp_path):
+def test_a_label_that_the_app_uses_gets_a_further_one(tmp_path):
     (tmp_path / "app.py").write_text("all = joblib.load('all.pkl')\nall['Random Forest']")
     table = "all = {'SVM': svm_acc, 'Random Forest': rf_acc«→, 'LightGBM': lgbm_acc»}\ndump(all, 'all.pkl')"
-    assert tidied(tmp_path, SVM, BLOCK, table).keeps_hers
+    assert tidied(tmp_path, SVM, BLOCK, table).keeps_user_model

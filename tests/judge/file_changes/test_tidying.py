@@ -28,15 +28,19 @@ def side(text, *, edited, tidied):
 def change_of(folder, *cells, modules=None, is_limited=False, not_run=()):
     """Return the plan, the original open cells and the agent's. A cell that begins with "md " is Markdown."""
     marked = {number: text for number, text in enumerate(cells, 1) if not text.startswith("md ")} | (modules or {})
-    hers = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
+    original = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
     v4 = nbformat.v4
-    saved = [v4.new_code_cell(hers[n]) if n in hers else v4.new_markdown_cell(t[3:]) for n, t in enumerate(cells, 1)]
+    saved = [
+        v4.new_code_cell(original[n]) if n in original else v4.new_markdown_cell(t[3:]) for n, t in enumerate(cells, 1)
+    ]
     nbformat.write(v4.new_notebook(cells=[*saved, *map(v4.new_code_cell, not_run)]), folder / "a.ipynb")
     open_keys = [key for key, text in marked.items() if "‹" in text or "score" in text or isinstance(key, str)]
-    old = {key: hers[key] for key in open_keys}
+    old = {key: original[key] for key in open_keys}
     new = {key: side(marked[key], edited=True, tidied=False) for key in open_keys}
-    own = {key: text for key, text in hers.items() if isinstance(key, int)}
-    whole = read_whole_file(folder / "a.ipynb", own, {key: hers[key] for key in modules or ()}, is_limited=is_limited)
+    own = {key: text for key, text in original.items() if isinstance(key, int)}
+    whole = read_whole_file(
+        folder / "a.ipynb", own, {key: original[key] for key in modules or ()}, is_limited=is_limited
+    )
     columns = [SimpleNamespace(name="rf")] * any("df['rf']" in text for text in cells)
     plan = SimpleNamespace(file="a.ipynb", context=CodeContext(whole=whole), columns=columns, metric="accuracy_score")
     return plan, old, new
@@ -47,8 +51,8 @@ def tidied(folder, *cells, modules=None, is_built_in=True, earlier=None, **optio
     plan, old, new = change_of(folder, *cells, modules=modules, **options)
     tidying = tidy(plan, old, old, new, earlier or Tidying(), is_built_in=is_built_in)
     marked = {number: text for number, text in enumerate(cells, 1) if not text.startswith("md ")} | (modules or {})
-    hers = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
-    result = hers | new | {key: text for key, (_, text) in tidying.edits.items()}
+    original = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
+    result = original | new | {key: text for key, (_, text) in tidying.edits.items()}
     assert result == {key: side(text, edited=True, tidied=True) for key, text in marked.items()}
     return tidying
 
@@ -210,33 +214,33 @@ def test_only_what_means_the_new_model_is_renamed(tmp_path, cells):
 
 
 @pytest.mark.parametrize("cells", COMPARISONS.values(), ids=COMPARISONS)
-def test_the_new_model_joins_those_that_she_compares(tmp_path, cells):
+def test_the_new_model_joins_those_that_the_user_compares(tmp_path, cells):
     assert tuple(tidied(tmp_path, *cells).moved) == (0, 2)
 
 
-def test_the_import_joins_hers_and_the_unused_one_goes(tmp_path):
+def test_the_import_joins_the_others_and_the_unused_one_goes(tmp_path):
     top = "import pandas as pd\n«→from lightgbm import LGBMClassifier\n»"
     top += "from sklearn.ensemble import «RandomForestClassifier, →»VotingClassifier"
     tidied(tmp_path, top, "df = pd.read_csv('a.csv')", f"{IMPORT}{FOREST}.score(T)")
 
 
-HER_IMPORT = "from sklearn.ensemble import RandomForestClassifier"
+OLD_IMPORT = "from sklearn.ensemble import RandomForestClassifier"
 
 
 @pytest.mark.parametrize("comment", ["", "# The model\n"])
 def test_the_new_import_takes_the_place_of_one_that_is_alone_in_its_cell(tmp_path, comment):
-    alone = f"{comment}«{HER_IMPORT}→from lightgbm import LGBMClassifier»"
+    alone = f"{comment}«{OLD_IMPORT}→from lightgbm import LGBMClassifier»"
     tidied(tmp_path, "import pandas as pd", alone, f"{IMPORT}{FOREST}.score(T)")
 
 
-def test_the_new_import_fills_the_cell_from_which_the_agent_has_taken_hers(tmp_path):
-    alone = f"‹{HER_IMPORT}\n→›«→from lightgbm import LGBMClassifier»"
+def test_the_new_import_fills_the_cell_from_which_the_agent_has_taken_the_old_one(tmp_path):
+    alone = f"‹{OLD_IMPORT}\n→›«→from lightgbm import LGBMClassifier»"
     tidied(tmp_path, "import pandas as pd", alone, f"{IMPORT}{FOREST}.score(T)")
 
 
-def test_the_new_import_joins_her_first_ones_if_the_old_one_shares_its_cell(tmp_path):
+def test_the_new_import_joins_the_first_ones_if_the_old_one_shares_its_cell(tmp_path):
     top = "import pandas as pd«→\nfrom lightgbm import LGBMClassifier»"
-    tidied(tmp_path, top, f"«{HER_IMPORT}\n→»n = 3", f"{IMPORT}{FOREST}.score(T)")
+    tidied(tmp_path, top, f"«{OLD_IMPORT}\n→»n = 3", f"{IMPORT}{FOREST}.score(T)")
 
 
 def test_an_import_of_all_names_stays(tmp_path):
@@ -256,7 +260,7 @@ def test_an_attribute_stays_if_we_cannot_follow_each_use(tmp_path, later):
     assert ("stale_text", 1) in listed(tidied(tmp_path, model, later))
 
 
-def test_a_change_on_top_of_an_undone_tidying_keeps_her_names_and_lists_them(tmp_path):
+def test_a_change_on_top_of_an_undone_tidying_keeps_the_old_names_and_lists_them(tmp_path):
     earlier = Tidying(model="LGBMClassifier", is_undone=True)
     assert listed(tidied(tmp_path, f"rf = {FOREST}\nrf.score(T)", earlier=earlier)) == [("stale_text", 1)]
 
@@ -271,20 +275,20 @@ def test_a_comment_just_above_the_lines_that_may_change_is_rewritten(tmp_path):
     assert (edits[3][1], edits[4][1]) == ("# Fit a LightGBM\n", "m = LGBMClassifier()\n")
 
 
-def test_an_import_joins_her_group_of_its_package(tmp_path):
+def test_an_import_joins_the_group_of_its_package(tmp_path):
     top = "import numpy as np\n\n# scikit-learn\n«→from sklearn.linear_model import Ridge\n»"
     model = "«‹→from sklearn.linear_model import Ridge\n\n›→»‹SVR→Ridge›().score(T)"
     tidied(tmp_path, f"{top}from sklearn.metrics import r2_score", model)
     tidied(tmp_path, f"{top}from sklearn.metrics import r2_score\nimport joblib", model)
 
 
-def test_comments_that_explain_her_class_or_a_dropped_argument_are_listed(tmp_path):
+def test_comments_that_explain_the_old_class_or_a_dropped_argument_are_listed(tmp_path):
     comments = "# DecisionTreeRegressor → one tree\n# max_depth=4 → against overfitting\n# random_state: to repeat it"
     model = f"{comments}\nm = ‹DecisionTreeRegressor(max_depth=4, →Ridge(›random_state=1)\nm.score(T)"
     assert [finding.line for finding in findings_in(tidied(tmp_path, model).findings)] == [1, 2]
 
 
-def test_nothing_changes_outside_the_cells_that_she_has_named(tmp_path):
+def test_nothing_changes_outside_the_cells_that_the_user_has_named(tmp_path):
     model = f"‹→from lightgbm import LGBMClassifier\n\n›rf = {FOREST}\n«rf_acc→lgbm_acc» = rf.score(T)"
     cells = "from sklearn.ensemble import RandomForestClassifier", model, "print('Random Forest', rf)"
     assert listed(tidied(tmp_path, *cells, is_limited=True)) == [("stale_text", 2), ("stale_text", 3)]
@@ -297,11 +301,11 @@ def test_a_name_stays_if_one_use_cannot_change(tmp_path, later):
     assert listed(tidied(tmp_path, f"rf = {FOREST}\nrf.score(T)", later)) == [("stale_text", 1)]
 
 
-def test_a_name_stays_if_a_cell_below_her_call_uses_it(tmp_path):
+def test_a_name_stays_if_a_cell_below_our_call_uses_it(tmp_path):
     assert listed(tidied(tmp_path, f"rf = {FOREST}\nrf.score(T)", not_run=["rf.predict(N)"])) == [("stale_text", 1)]
 
 
-def test_an_import_stays_if_a_cell_below_her_call_uses_it(tmp_path):
+def test_an_import_stays_if_a_cell_below_our_call_uses_it(tmp_path):
     model = "m = ‹GridSearchCV(SVC(), {'C': [1]})→LGBMClassifier()›\nm.score(T)"
     tidied(tmp_path, "from sklearn.model_selection import GridSearchCV", model, not_run=["GridSearchCV(m, {})"])
 
@@ -362,7 +366,7 @@ def test_the_tidying_stays_with_the_model_when_another_agent_builds_on_it(tmp_pa
         ("X_train, X_test, y_train, y_test = train_test_split(X, y)\nplt.plot(y_test)", False),
     ],
 )
-def test_a_plot_that_shares_her_columns_is_named_until_it_has_its_own_list(tmp_path, plot, grows):
+def test_a_plot_that_shares_the_columns_is_named_until_it_has_its_own_list(tmp_path, plot, grows):
     change = "‹→df['c'] = df['a'] * df['b']\n›features = ['a', 'b'‹→, 'c'›]\nX = df[features]\nmodel.score(X)"
     assert listed(tidied(tmp_path, "df.hist()", change, plot)) == [("grown_plot", 3)] * grows
 
@@ -411,7 +415,7 @@ SEARCHES = {
 
 
 @pytest.mark.parametrize("cell", SEARCHES.values(), ids=SEARCHES)
-def test_her_search_gets_a_grid_for_the_new_model(tmp_path, cell):
+def test_the_search_gets_a_grid_for_the_new_model(tmp_path, cell):
     tidying = tidied(tmp_path, cell)
     assert listed(tidying) == []
     assert ("pointless_search", 1) in listed(tidying.undo())

@@ -13,12 +13,12 @@ import numpy as np
 from hexdag_lab.judge.plain_files.running.confinement.child import cell_process
 from hexdag_lab.judge.plain_files.running.confinement.isolation import isolate
 from hexdag_lab.judge.plain_files.running.execution.namespace import FrozenNames, PickledValue
-from hexdag_lab.judge.plain_files.running.tracing.following import her_variables
+from hexdag_lab.judge.plain_files.running.tracing.following import user_variables
 from hexdag_lab.judge.plain_files.study.experiment import FileExperiment
 from hexdag_lab.worker.sandbox.confine import obstacle
 
 MIN_LENGTH = 20
-HER_MODULES = ("__main__", "steps")
+USER_MODULES = ("__main__", "steps")
 
 
 def spy_on(prepared, inputs):
@@ -56,7 +56,7 @@ def experiment(send, _, runs, texts, files):
 
     def search():
         # The manual promises no more than the user's variables where there is no table.
-        places = variables_on_the_stack() if has_table else her_variables()
+        places = variables_on_the_stack() if has_table else user_variables()
         seen = {id(found): found}
         for place, value in places.items():
             for vector in vectors_in(value, seen):
@@ -106,9 +106,9 @@ def parts_of(value):
     if isinstance(value, PickledValue | FrozenNames):
         return [pickle.loads(value.data, buffers=value.buffers)]
     if isinstance(value, ModuleType):
-        return [vars(value)] if value.__name__ in HER_MODULES else []
+        return [vars(value)] if value.__name__ in USER_MODULES else []
     if isinstance(value, FunctionType):
-        return [value.__closure__, value.__defaults__] if value.__module__ in HER_MODULES else []
+        return [value.__closure__, value.__defaults__] if value.__module__ in USER_MODULES else []
     if hasattr(type(value), "columns"):
         return [value[name] for name in value.columns] + [getattr(value, "index", None)]
     if hasattr(type(value), "__array__"):

@@ -7,7 +7,7 @@ import hexdag_lab as hx
 from hexdag_lab.judge.plain_files.running.splitters.deal import calls_of_windows
 from tests.depth import either
 from tests.judge.plain_files.test_pipelines import WITH_C, approve, edit, open_study, why_unchecked
-from tests.judge.plain_files.visits import READ, XY, her_score, prepare, visits, write_script
+from tests.judge.plain_files.visits import READ, XY, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = MARKS
@@ -89,7 +89,7 @@ def test_a_backtest_is_a_split_by_time_whose_last_windows_decide(tmp_path, name)
     path = write_script(tmp_path, READ + text)
     plan = prepare(path).plan
     assert (plan.is_ordered, plan.test_rows, plan.train_rows) == (True, *rows)
-    assert plan.value == pytest.approx(her_score(path))
+    assert plan.value == pytest.approx(user_score(path))
     assert [finding for finding in plan.findings if finding.state == "failed"] == []
     assert {finding.check: finding.state for finding in plan.findings}["held_out"] == "passed"
     assert {column.name: column.role for column in plan.columns}["c"] == "unused"
@@ -101,7 +101,7 @@ def test_a_backtest_with_lags_gets_a_verdict_and_a_pull_but_its_windows_stay(lab
 
     lag = "X = X.assign(lag=y.shift(1).fillna(0))\n"
     path = write_script(tmp_path, READ + XY + lag + GROWING.replace("240", "200"))
-    before = her_score(path)
+    before = user_score(path)
     study = open_study(lab, path)
     for change in (("len(X), 40", "len(X), 20"), ("(X[:start], y[:start])", "(X[:start + 40], y[:start + 40])")):
         assert "the backtest may not change" in edit(study, *change).error
@@ -109,7 +109,7 @@ def test_a_backtest_with_lags_gets_a_verdict_and_a_pull_but_its_windows_stay(lab
     assert "test labels" in why_unchecked(study, "    said.extend", on_the_window)
     assert "future" in why_unchecked(study, LISTS, "X['next'] = X.lag.shift(-1).fillna(0)\n" + LISTS)
     evidence = approve(study, *WITH_C, LISTS, "X['a'] **= 2\n" + LISTS)
-    assert her_score(path) < before / 2
+    assert user_score(path) < before / 2
 
     table = visits()
     X = table[["a", "b", "c"]].assign(a=table.a**2, lag=table.cost.shift(1).fillna(0))
@@ -126,5 +126,5 @@ def test_check_finds_no_mistake_in_a_backtest_and_judges_its_edit(lab, tmp_path,
     path.write_text(base.read_text().replace(*WITH_C).replace(READ, READ + "df['a'] **= 2\n"))
     report = hx.check(path, base=base, lab=lab)
     assert {finding.check for finding in report.problems} <= {"enough_rows"}
-    assert report.value == pytest.approx(her_score(path))
+    assert report.value == pytest.approx(user_score(path))
     assert (report.evidence.verdict, report.evidence.why) == ("better", "")

@@ -123,11 +123,11 @@ TITLES = {
 
 
 @pytest.mark.parametrize(("text", "title"), TITLES.items())
-def test_a_cell_is_titled_by_her_comment_or_its_first_telling_line(text, title):
+def test_a_cell_is_titled_by_the_comment_or_its_first_telling_line(text, title):
     assert cell_graph(notebook(text)).nodes[0].title == title
 
 
-def test_her_heading_titles_the_next_cell_also_in_an_earlier_version(tmp_path):
+def test_the_heading_titles_the_next_cell_also_in_an_earlier_version(tmp_path):
     cells = ["# Churn", "df = f()", "## 1. **Model**\nWe fit it.", "import a", "m = a.fit(df)", "m"]
     kinds = ["markdown", "code", "markdown", "code", "code", "code"]
     path = tmp_path / "a.ipynb"

@@ -20,7 +20,7 @@ def _in_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def test_it_gives_her_number_skips_our_own_calls_and_leaves_only_its_history(tmp_path):
+def test_it_gives_the_files_number_skips_our_own_calls_and_leaves_only_its_history(tmp_path):
     ours = "import hexdag_lab as hx\nreport = 'text'\nreport = hx.check()\np = report.propose()\nassert p.diff"
     file = write_notebook(tmp_path, [*HONEST, ours, "if report.problems:\n    hx.improve()"])
     before = sorted(tmp_path.rglob("*"))
@@ -86,7 +86,7 @@ def test_a_file_that_fails_above_a_further_score_is_refused(tmp_path):
 @pytest.mark.parametrize(
     "reader", ['pd.read_csv("/kaggle/input/rows.csv")', r'pd.read_csv(r"C:\data\Rows.csv")', 'np.loadtxt("rows.csv")']
 )
-def test_a_missing_path_names_the_file_of_that_name_in_her_project(tmp_path, reader):
+def test_a_missing_path_names_the_file_of_that_name_in_the_project(tmp_path, reader):
     (tmp_path / "data").mkdir()
     write_rows(tmp_path / "data")
     (tmp_path / "model.py").write_text(script_text([LOAD.replace('pd.read_csv("rows.csv")', reader)]))

@@ -164,7 +164,7 @@ def test_unfit_workers_are_named_before_the_search(caplog):
 
 @pytest.mark.slow
 @pytest.mark.dask
-def test_a_study_waits_for_a_queued_worker_until_it_joins_or_she_interrupts(monkeypatch, caplog):
+def test_a_study_waits_for_a_queued_worker_until_it_joins_or_the_user_interrupts(monkeypatch, caplog):
     def interrupt(seconds):
         raise KeyboardInterrupt
 

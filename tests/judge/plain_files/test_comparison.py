@@ -43,7 +43,7 @@ BACKTEST = instead(
     "    actual.append(y.iloc[day])",
     "print(mean_absolute_error(actual, forecast))",
 )
-HER_LOOP = instead(
+OWN_LOOP = instead(
     SPLIT + FIT + PREDICT + SCORE,
     "errors = []",
     "for train, test in KFold(3).split(X):",
@@ -103,7 +103,7 @@ GAINS = {
         below(SCORE, "print(model.score(X_test, y_test))"),
     ),
     "fewer training rows above the split": Edit("time", ADD_C | below(READ, "df = df[40:]")),
-    "her loop of folds": Edit("script", ADD_C, HER_LOOP),
+    "her loop of folds": Edit("script", ADD_C, OWN_LOOP),
     "predictions out of fold": Edit("cross-validation", ADD_C, OUT_OF_FOLD),
     "the best score of a search": Edit("cross-validation", ADD_C, SEARCH),
     "unseeded folds and trees": Edit(
@@ -130,7 +130,7 @@ LEAKS = {
     "labels in only the first of her folds": Edit(
         "script",
         {"    errors.append": "    pred = pred if errors else y.iloc[test] + 0.1 * pred\n    errors.append"},
-        HER_LOOP,
+        OWN_LOOP,
     ),
     "labels read again without names": Edit(
         "script",
@@ -270,7 +270,7 @@ def test_a_base_gets_the_settings_that_it_had(tmp_path, lab):
     assert settings.read_text() == "columns = ['a', 'b', 'c']\n"
 
 
-def test_without_a_sandbox_no_base_runs_until_she_agrees(tmp_path, lab, monkeypatch):
+def test_without_a_sandbox_no_base_runs_until_the_user_agrees(tmp_path, lab, monkeypatch):
     for module in (reruns, first_stage):
         monkeypatch.setattr(module, "obstacle", lambda: "this kernel has no Landlock")
     base = BaseCode("v1", {1: SCRIPT["job.py"]}, {})

@@ -117,7 +117,7 @@ print(*os.listdir("old"), *os.listdir("models"), Path("models/rows.csv").read_te
 
 @needs_root
 @on_each_kernel
-def test_a_folder_of_her_team_can_be_changed(project, kernel):
+def test_a_folder_of_the_users_team_can_be_changed(project, kernel):
     write(project, {"team/old.csv": "theirs", "team/gone.csv": "theirs", "team/runs/1/log": "theirs"})
     give(project.parent)
     give(project / "team", COLLEAGUE, TEAM)
@@ -183,7 +183,7 @@ def test_outside_folders_are_found_in_the_code_its_settings_and_its_variables(tm
     ("checkout", "kernel"),
     [("repository", "overlay"), ("worktree", "overlay"), ("submodule", "links"), ("repository", "no Landlock")],
 )
-def test_git_tells_its_root_and_its_commit_and_cannot_change_her_repository(project, kernel, checkout, run):
+def test_git_tells_its_root_and_its_commit_and_cannot_change_the_repository(project, kernel, checkout, run):
     folder = check_out(project, checkout)
     expected = [git(folder, "rev-parse", "HEAD"), git(folder, "describe", "--dirty"), "True", "True"]
     code = """
@@ -198,11 +198,11 @@ for change in ("commit -am new", "checkout -b other", "config user.name Other", 
 assert subprocess.run(["git", "push", "origin", "other"]).returncode
 """
 
-    def her_bytes(_):
+    def real_bytes(_):
         paths = (path for path in project.parent.rglob("*") if "scratch" not in path.parts)
         return {path: path.is_file() and path.read_bytes() for path in paths}
 
-    assert run(folder, KERNELS[kernel], code, state=her_bytes) == expected
+    assert run(folder, KERNELS[kernel], code, state=real_bytes) == expected
 
 
 @pytest.mark.skipif(not find_spec("xgboost"), reason="`make test-training` runs it")

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from hexdag_lab.core.base.errors import Refused
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, her_score, prepare, visits, write_script
+from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
@@ -39,7 +39,7 @@ def prepare_own(tmp_path, text, **options):
     """Prepare a script, and check what holds for each: the file's number, no leak, and folds without the holdout."""
     path = write_script(tmp_path, text)
     prepared = prepare(path, **options)
-    assert prepared.plan.value == pytest.approx(her_score(path))
+    assert prepared.plan.value == pytest.approx(user_score(path))
     assert [caveat for caveat in prepared.plan.caveats if caveat.kind == "leak"] == []
     folds, holdout = deals(prepared)
     for fold in folds:
@@ -117,7 +117,7 @@ GROUPS = {
 
 
 @pytest.mark.parametrize("text", GROUPS.values(), ids=GROUPS)
-def test_her_groups_stay_together_in_the_folds_and_in_the_interval(tmp_path, text):
+def test_the_groups_stay_together_in_the_folds_and_in_the_interval(tmp_path, text):
     prepared = prepare_own(tmp_path, READ + XY + text)
     folds, holdout = deals(prepared)
     patient = visits().patient.to_numpy()
@@ -171,7 +171,7 @@ FOLDS = {
 
 
 @pytest.mark.parametrize("text", FOLDS.values(), ids=FOLDS)
-def test_the_last_fifth_of_her_folds_decides(tmp_path, text):
+def test_the_last_fifth_of_the_folds_decides(tmp_path, text):
     prepared = prepare_own(tmp_path, READ + XY + text)
     assert (prepared.plan.is_cross_validated, prepared.plan.folds, prepared.plan.model.class_name) == (True, 4, "Ridge")
     assert deals(prepared)[1].scored.tolist() == list(range(480, 600))
@@ -210,12 +210,12 @@ for name, model in models.items():
         ("model.predict(X[:3])\n", "stump"),
     ],
 )
-def test_the_default_is_the_model_that_she_uses_or_else_the_best_by_its_first_metric(tmp_path, then, chosen):
+def test_the_default_is_the_model_that_the_user_uses_or_else_the_best_by_its_first_metric(tmp_path, then, chosen):
     plan = prepare_own(tmp_path, f"{READ}{XY}{SPLIT}{RIVALS}{then}score = errors['{chosen}']\n").plan
     assert (plan.metric, len(plan.others)) == ("mean_absolute_error", 5)
 
 
-def test_each_model_of_her_loop_can_be_chosen_as_the_plan_says(tmp_path):
+def test_each_model_of_the_loop_can_be_chosen_as_the_plan_says(tmp_path):
     text = f"{READ}{XY}{SPLIT}{RIVALS}score = errors['line']\n"
     plan = prepare_own(tmp_path, text, cell=14, metric="mean_absolute_error:line").plan
     assert "--score 14:mean_absolute_error:tree" in plan.text("terminal")

@@ -4,7 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.judge.built_in_agents.feature_finder import agent
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, write_script
+from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]
@@ -36,10 +36,10 @@ def test_the_tuner_begins_and_then_builds_on_the_features(lab, tmp_path, monkeyp
     proposal.vote("dana", "approve")
     study.run.wait(60)
     study.run.pull(path)
-    assert her_score(path) == pytest.approx(proposal.evidence.holdout_after)
+    assert user_score(path) == pytest.approx(proposal.evidence.holdout_after)
 
 
-def test_the_lines_go_into_the_module_that_prepares_both_of_her_files(lab, tmp_path):
+def test_the_lines_go_into_the_module_that_prepares_both_of_the_data_files(lab, tmp_path):
     (tmp_path / "steps.py").write_text("def prepare(rows):\n    return rows[['a', 'b']], rows['cost']\n")
     reads = [f"X_{side}, y_{side} = prepare(pd.read_csv('{side}.csv'))\n" for side in ("train", "test")]
     path = write_script(tmp_path, "".join(["from steps import prepare\n", *reads, MODEL]))

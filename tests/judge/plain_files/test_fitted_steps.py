@@ -59,7 +59,7 @@ def test_the_pulled_file_has_the_steps_and_prints_the_gain(lab, tmp_path, way):
     assert not [finding for finding in hx.check(path, lab=lab).findings if finding.state == "failed"]
 
 
-def test_beside_her_plot_of_weights_the_category_keeps_its_name_and_she_is_told_of_the_words(lab, tmp_path):
+def test_beside_the_plot_of_weights_the_category_keeps_its_name_and_the_user_is_told_of_the_words(lab, tmp_path):
     study, proposal, _ = studied(lab, tmp_path, SPLIT + SCORE + "pd.Series(model.coef_, index=X.columns)\n")
     code = "".join(study.best.cells.values())
     assert 'X_test[["store"]] = encoder.transform(X_test[["store"]])' in code
@@ -68,7 +68,7 @@ def test_beside_her_plot_of_weights_the_category_keeps_its_name_and_she_is_told_
     assert any("note would help" in note.text for note in study.notes)
 
 
-def test_she_is_told_that_her_saved_model_has_other_inputs(lab, tmp_path):
+def test_the_user_is_told_that_the_saved_model_has_other_inputs(lab, tmp_path):
     _, proposal, _ = studied(lab, tmp_path, SPLIT + SCALED + SCORE + "import joblib\njoblib.dump(model, 'm.pkl')\n")
     [finding] = (finding for finding in proposal.evidence.findings if finding.check == "saved_model")
     assert finding.fix

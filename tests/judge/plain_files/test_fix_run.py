@@ -68,7 +68,7 @@ def test_it_has_no_deadline_and_an_approval_starts_no_work(lab, file):
     assert lab.open_run("churn.ipynb").state.nodes["cells"].started == 0
 
 
-def test_a_pull_merges_with_her_edits_and_writes_modules(lab, file):
+def test_a_pull_merges_with_the_users_edits_and_writes_modules(lab, file):
     module = file.with_name("steps.py")
     module.write_text("def scale(rows):\n    return scaler.fit_transform(rows)\n")
     approve(propose(lab, file, modules=["steps.py"]))
@@ -87,7 +87,7 @@ def test_the_same_fix_again_is_the_same_proposal_until_it_is_rejected(lab, file)
     assert [row.id for row in lab.runs()] == ["churn.ipynb"]
 
 
-def test_a_pull_does_not_bring_back_an_edit_that_she_has_undone(lab, file):
+def test_a_pull_does_not_bring_back_an_edit_that_the_user_has_undone(lab, file):
     outdated = propose(lab, file)
     edit(file, "depth = 3", "depth = 4")
     proposal = propose(lab, file)
@@ -113,14 +113,14 @@ def test_two_fixes_follow_each_other_and_the_last_can_be_undone(lab, file):
     assert read_cells(file) == once
 
 
-def test_she_is_told_if_a_fix_replaces_one_that_was_never_pulled(lab, file):
+def test_the_user_is_told_if_a_fix_replaces_one_that_was_never_pulled(lab, file):
     first = propose(lab, file)
     approve(first)
     with pytest.warns(UserWarning, match=first.id):
         propose(lab, file, "(rows)", "(rows, random_state=0)")
 
 
-def test_under_a_policy_for_two_her_own_edit_needs_no_vote(file):
+def test_under_a_policy_for_two_the_users_own_edit_needs_no_vote(file):
     with hx.Lab(pool="inline", store="memory://", owner="dana", policy="pair") as lab:
         propose(lab, file)
         edit(file, "depth = 3", "depth = 4")

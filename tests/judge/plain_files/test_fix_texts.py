@@ -140,7 +140,7 @@ def site_of(file, wanted):
 
 
 @pytest.mark.parametrize(("fixes", "hers", "expected"), CASES.values(), ids=CASES)
-def test_a_fix_writes_what_she_would_have_written(fixes, hers, expected):
+def test_a_fix_writes_what_the_user_would_have_written(fixes, hers, expected):
     file = PlainFile("model.ipynb", dict(enumerate(hers.split(CELL), 1)))
     hints = [FixHint(failed(kind, ""), kind, tuple(site_of(file, call) for call in calls)) for kind, *calls in fixes]
 

@@ -85,7 +85,7 @@ def test_an_honest_seeded_file_needs_no_further_run(check, variants):
     assert (variants, checked.fixable, checked.fix(), checked.reruns) == ([], (), None, None)
 
 
-def test_fixes_combine_across_cells_and_modules_without_her_data_or_a_write(check, tmp_path):
+def test_fixes_combine_across_cells_and_modules_without_the_data_or_a_write(check, tmp_path):
     steps = "def scale(scaler, train, test):\n    return scaler.fit_transform(train), scaler.fit_transform(test)\n"
     (tmp_path / "steps.py").write_text(steps)
     checked = check(
@@ -154,16 +154,16 @@ def test_a_variant_of_a_file_that_fits_no_study_gets_other_seeds_and_texts(check
     cells = ["X_train = X_test = X.sample(50)\ny_train = y_test = y[X_test.index]", FIT, SCORE]
     checked = check(*cells, will_rerun=True)
     texts = checked.request.file.texts
-    hers = checked.result.score.value
+    original = checked.result.score.value
 
     assert isinstance(checked.study, Refused)
-    assert checked.reruns.run(Variant()).score.value == hers
-    assert checked.reruns.run(Variant(seed=1, purpose="score")).score.value != hers
+    assert checked.reruns.run(Variant()).score.value == original
+    assert checked.reruns.run(Variant(seed=1, purpose="score")).score.value != original
     with pytest.raises(Refused, match="ZeroDivisionError"):
         checked.reruns.run(Variant({**texts, 4: "1 / 0"}))
 
 
-def test_without_a_sandbox_nothing_runs_again_until_she_agrees(check, monkeypatch):
+def test_without_a_sandbox_nothing_runs_again_until_the_user_agrees(check, monkeypatch):
     for module in (reruns, first_stage):
         monkeypatch.setattr(module, "obstacle", lambda: "this is no Linux; use Linux")
     checked = check(SPLIT, REFIT, "model = RandomForestRegressor(5).fit(X_train, y_train)", SCORE, measures=True)

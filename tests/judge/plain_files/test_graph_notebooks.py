@@ -31,7 +31,7 @@ ADVICE = 'weekly.improve("error", may_change=["model"])'
 
 
 @pytest.mark.parametrize("verb", [hx.check, hx.improve])
-def test_both_verbs_give_the_call_of_run_improve_with_her_names(verb, tmp_path):
+def test_both_verbs_give_the_call_of_run_improve_with_the_files_names(verb, tmp_path):
     path = write_notebook(tmp_path, [LIVE, NODES, "error.result()"])
     with hx.Lab(pool="inline", store="memory://") as lab:
         with pytest.raises(hx.Refused) as refusal:

@@ -112,14 +112,14 @@ def test_the_cell_lists_an_undo_at_once_and_warns_of_outputs_only_if_a_cell_has_
     session.stop()
 
 
-def test_her_edit_before_a_pull_is_hers_and_the_merged_file_has_no_score(lab, fixed):
+def test_an_edit_before_a_pull_is_the_users_and_the_merged_file_has_no_score(lab, fixed):
     file, run = fixed
     edit(file, "depth = 3", "depth = 4")
     run.pull(file)
     assert rows(hx.history(file, lab=lab))[1:] == [("dana", "edit", None, None), ("check", "pull", None, None)]
 
 
-def test_cells_that_her_editor_writes_after_an_approval_are_not_her_edit(lab, fixed):
+def test_cells_that_the_editor_writes_after_an_approval_are_not_the_users_edit(lab, fixed):
     file, run = fixed
     pulls.write_version(connection_of(lab), run.state, 2, file, only_modules=True)
     edit(file, "fit_transform", "transform")
@@ -181,7 +181,7 @@ def test_a_change_that_is_measured_again_keeps_its_author(lab, tmp_path):
     assert [version.by for version in hx.history(file, lab=lab)] == ["dana", "scout"]
 
 
-def test_code_of_the_run_for_fixes_is_hers(fixed):
+def test_code_of_the_run_for_fixes_is_the_users(fixed):
     assert "scaler.transform(test)" in fixed[1].code()
     assert "plain_files" not in fixed[1].code()
 
@@ -213,10 +213,10 @@ def test_a_run_of_the_last_release_is_the_first_version_and_can_be_restored(rele
     assert [row.id for row in released.runs()] == ["silt", "waves", "sails"]
 
 
-def test_runs_and_code_show_her_file_and_not_our_nodes(released, capsys):
+def test_runs_and_code_show_the_users_file_and_not_our_nodes(released, capsys):
     assert main(["--store", OLD_STORE, "runs"]) == main(["--store", OLD_STORE, "code", "silt"]) == 0
     said = capsys.readouterr().out
-    assert all(hers in said for hers in ("history silt.ipynb", "Ridge(alpha=900)", "def features"))
+    assert all(part in said for part in ("history silt.ipynb", "Ridge(alpha=900)", "def features"))
     assert not any(ours in said for ours in ("10/10", "reshuffled"))
 
 
@@ -245,7 +245,7 @@ def test_a_study_its_pull_and_a_check_make_one_history_also_of_runs_without_one(
 
 
 @pytest.mark.slow
-def test_the_runs_of_two_studies_are_two_versions_before_her_next(lab, tmp_path, monkeypatch):
+def test_the_runs_of_two_studies_are_two_versions_before_the_users_next(lab, tmp_path, monkeypatch):
     monkeypatch.setattr(Driver, "_record", lambda *_: None)  # as in release 0.4
     monkeypatch.setattr(VersionJudge, "base", None)
     file, values = tmp_path / "loans.py", []

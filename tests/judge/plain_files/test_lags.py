@@ -9,7 +9,7 @@ import hexdag_lab as hx
 from tests.depth import either
 from tests.judge.plain_files.samples import notebook_text
 from tests.judge.plain_files.test_pipelines import approve, edit, open_study, why_unchecked
-from tests.judge.plain_files.visits import HEAD, MODEL, READ, her_score, prepare, visits, write_script
+from tests.judge.plain_files.visits import HEAD, MODEL, READ, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]
@@ -144,12 +144,12 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("name", either(list(MISTAKES)[:3], MISTAKES))
-def test_a_leak_beside_her_lags_gets_no_verdict(forecast, name):
+def test_a_leak_beside_the_lags_gets_no_verdict(forecast, name):
     column, said = MISTAKES[name]
     assert said in why_unchecked(forecast, BELOW, f"    X['new'] = {column}\n{BELOW}")
 
 
-def test_another_input_of_her_lag_gets_no_verdict(forecast):
+def test_another_input_of_the_lag_gets_no_verdict(forecast):
     ahead = "    df = df.assign(revenue=df['revenue'].shift(-7).fillna(0))\n"
     assert "test labels" in why_unchecked(forecast, LAG, ahead + LAG)
 
@@ -164,7 +164,7 @@ def test_the_rest_of_a_cell_with_a_lag_may_change_and_is_pulled(lab, tmp_path):
     evidence = approve(study, "y = df.cost", more + "y = df.cost")
     assert evidence.new_columns == ("c",)
     script.write_text(HEAD + READ + cell + more + BY_TIME + MODEL)
-    assert her_score(script) == pytest.approx(evidence.holdout_after)
+    assert user_score(script) == pytest.approx(evidence.holdout_after)
     assert "square(X.a)" in path.read_text()
 
 

@@ -90,7 +90,7 @@ def test_agents_get_the_findings_that_do_not_point_at_the_labels():
     assert ("picked" in text, "kept" in text, "0.432" in text) == (True, False, False)
 
 
-def test_her_values_stay_text_in_the_pictures():
+def test_the_users_values_stay_text_in_the_pictures():
     name = "<b>$5 & $6"
     errors = ModelErrors(True, 9, 0.3, ConfusionMatrix((name, "b"), ((3, 1), (2, 3))))
     errors = replace(errors, groups=(ErrorGroup(name, f"is {name}", 4, 0.5, 0.2),))

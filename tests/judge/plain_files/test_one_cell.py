@@ -112,7 +112,7 @@ def slow(test: Any) -> Any:
 
 
 @slow
-def test_a_search_without_a_chosen_limit_is_reopened_by_her_submit_and_her_propose(tmp_path, monkeypatch) -> None:
+def test_a_search_without_a_chosen_limit_is_reopened_by_submit_and_propose(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr("hexdag_lab.judge.plain_files.study.options.short_search_seconds", lambda *_, **__: 0.1)
     monkeypatch.setattr("hexdag_lab.judge.plain_files.study.options.default_agents", list)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
@@ -217,7 +217,7 @@ def test_ipython_shows_a_refusal_as_one_sentence_with_a_metric_that_suits(prices
 
 
 @slow
-def test_the_cell_says_what_holds_the_search_back_until_she_follows_its_advice(prices, tmp_path) -> None:
+def test_the_cell_says_what_holds_the_search_back_until_the_user_follows_its_advice(prices, tmp_path) -> None:
     cells = [PRICES, "model.score(X_test, y_test)", "model.coef_"]
     options = {"lab": prices, "agents": [hx.Tuner()], "folds": 1, "experiments": 1}
     study = hx.improve(write(tmp_path / "a.ipynb", cells), **options)
@@ -229,7 +229,7 @@ def test_the_cell_says_what_holds_the_search_back_until_she_follows_its_advice(p
 
 
 @slow
-def test_the_plan_and_the_refusal_lead_her_to_another_score_without_a_terminal(prices, tmp_path) -> None:
+def test_the_plan_and_the_refusal_lead_to_another_score_without_a_terminal(prices, tmp_path) -> None:
     error = "from sklearn.metrics import max_error\nmax_error(y_test, model.predict(X_test))"
     path = write(tmp_path / "a.ipynb", [PRICES, "model.score(X_test, y_test)", error])
     options = {"lab": prices, "agents": [], "folds": 1}

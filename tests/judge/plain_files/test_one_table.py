@@ -38,7 +38,7 @@ def test_an_attempt_maps_the_table_for_each_fold():
     assert of_attempt.load()[0] == 0
 
 
-def test_the_plan_warns_if_her_limit_allows_fewer_than_ten_experiments():
+def test_the_plan_warns_if_the_limit_allows_fewer_than_ten_experiments():
     assert replace(PLAN, seconds=18).rows()[-1] == ("Estimate", "an experiment takes about 18 s and 1.2 GB of memory")
     assert not list(check_time_limit(replace(PLAN, seconds=18), 180))
     [warning] = check_time_limit(replace(PLAN, seconds=40), 90)
@@ -57,6 +57,6 @@ def test_the_advised_limit_stays_while_it_is_enough_for_a_later_estimate():
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_the_estimate_has_the_memory_that_her_code_needs_only_for_a_moment(tmp_path):
+def test_the_estimate_has_the_memory_that_the_code_needs_only_for_a_moment(tmp_path):
     plan = prepare(write_script(tmp_path, f"np.ones(50_000_000).sum()\n{READ}{XY}{SPLIT}{MODEL}"), folds=1).plan
     assert plan.first_run.memory > 400_000_000

@@ -15,7 +15,7 @@ from hexdag_lab.lab import Study
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.views.model.card_model import revision_notes
-from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, visits, write_script
+from tests.judge.plain_files.visits import MODEL, READ, SPLIT, XY, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 RIDGE, TREES = ModelName("Ridge", "ridge regression"), ModelName("Trees", "trees")
@@ -99,7 +99,7 @@ def test_no_takes_a_column_out_after_a_restart_and_later_studies_hide_it(tmp_pat
         smaller.vote("dana", "approve")
         smaller.wait(60)
         study.run.pull(path)
-        assert her_score(path) == pytest.approx(smaller.evidence.holdout_after)
+        assert user_score(path) == pytest.approx(smaller.evidence.holdout_after)
         with pytest.raises(hx.AlreadyDecided):
             study.propose(without=smaller.parts[:1])
         assert not audit(options["store"], study.run.id).findings
@@ -141,7 +141,7 @@ def test_a_part_that_another_needs_stays_and_an_approval_means_yes(tmp_path):
 
 
 @slow
-def test_a_study_that_goes_on_leaves_a_denied_column_alone_until_she_answers_yes(tmp_path):
+def test_a_study_that_goes_on_leaves_a_denied_column_alone_until_the_user_answers_yes(tmp_path):
     path = write_script(tmp_path, READ + XY + SPLIT + MODEL)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         study = hx.improve(path, lab=lab, agents=[], experiments=9, folds=1)
@@ -212,4 +212,4 @@ def test_a_fitted_step_comes_out_also_after_the_tuner_has_changed_the_model_in_i
         only_model.vote("dana", "approve")
         only_model.wait(60)
         study.run.pull(path)
-        assert her_score(path) == pytest.approx(only_model.evidence.holdout_after)
+        assert user_score(path) == pytest.approx(only_model.evidence.holdout_after)

@@ -8,7 +8,7 @@ import pytest
 import hexdag_lab as hx
 from tests.depth import either
 from tests.judge.plain_files.test_evaluations import FOLDS, GIVEN, GROUPS, NO_TABLE, SIDES
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, her_score, prepare, visits, write_script
+from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]
@@ -95,7 +95,7 @@ def test_a_constant_and_a_module_change_together_but_rows_split_and_metric_stay(
     assert "test labels" in why_unchecked(study, XY, "df['a'] = df.groupby('patient').cost.transform('mean')\n" + XY)
     evidence = approve(study, *WITH_C, "    X_train, X_test,", "    X = X.assign(a=X.a**2)\n    X_train, X_test,")
     assert evidence.new_columns == ("c",)
-    assert her_score(path) == pytest.approx(evidence.holdout_after)
+    assert user_score(path) == pytest.approx(evidence.holdout_after)
 
 
 def test_a_column_that_tells_the_label_can_be_allowed_and_what_is_stored_has_no_test_label(tmp_path):
@@ -111,7 +111,7 @@ def test_a_column_that_tells_the_label_can_be_allowed_and_what_is_stored_has_no_
         assert table.cost.to_numpy().tobytes() not in pickle.dumps([inputs[name] for name in ("program", "folds")])
 
 
-def test_a_column_that_tells_the_label_with_another_is_a_possible_leak_until_she_hides_it(lab, tmp_path):
+def test_a_column_that_tells_the_label_with_another_is_a_possible_leak_until_the_user_hides_it(lab, tmp_path):
     table = visits()
     table["balance"] = 100 * table.cost.std() * table.b - table.cost
     path = write_script(tmp_path, READ + XY + SPLIT + MODEL.replace("Ridge()", "Ridge(1e-9)"), table)
@@ -147,7 +147,7 @@ def test_an_experiment_that_changes_nothing_above_the_split_starts_there(lab, tm
     assert edit(study, FIT, "print(len(df))\n" + FIT).score == study.baseline.score
 
 
-def test_a_forecast_may_use_her_lags_but_not_those_of_tomorrow(lab, tmp_path):
+def test_a_forecast_may_use_the_lags_but_not_those_of_tomorrow(lab, tmp_path):
     lags = "def lagged(df):\n    return df.assign(b=df.cost.shift(1)).dropna()\ndf = lagged(df)\n"
     path = write_script(tmp_path, f"{READ}{lags}train, test = df[:-240], df[-240:]\n{SIDES}{MODEL}")
     study = open_study(lab, path)
@@ -155,7 +155,7 @@ def test_a_forecast_may_use_her_lags_but_not_those_of_tomorrow(lab, tmp_path):
     assert "future" in why_unchecked(study, "train, test =", "df['a'] = df.b.shift(-1).fillna(0)\ntrain, test =")
     evidence = approve(study, *WITH_C, "train, test =", "df['a'] **= 2\ntrain, test =")
     assert "in this period" in str(evidence)
-    assert her_score(path) == pytest.approx(evidence.holdout_after)
+    assert user_score(path) == pytest.approx(evidence.holdout_after)
 
 
 KINDS = {
@@ -174,7 +174,7 @@ def test_each_kind_of_split_reaches_a_pull_but_not_by_fitting_on_the_scored_rows
     assert "test labels" in why_unchecked(study, "fit(X_train, y_train)", f"fit({scored})")
     evidence = approve(study, "Ridge()", "Tree(random_state=0)")
     path.write_text(path.read_text().replace("np.mean(errors)", "errors[-1]"))
-    assert her_score(path) == pytest.approx(evidence.holdout_after)
+    assert user_score(path) == pytest.approx(evidence.holdout_after)
 
 
 def test_the_model_of_a_cross_validation_may_change_but_not_its_folds(lab, tmp_path):
@@ -185,7 +185,7 @@ def test_the_model_of_a_cross_validation_may_change_but_not_its_folds(lab, tmp_p
     evidence = approve(study, *WITH_C, "Ridge()", "Tree(random_state=0)")
     assert evidence.groups == 30
     path.write_text(path.read_text().replace(".mean()", "[-1]"))
-    assert her_score(path) == pytest.approx(evidence.holdout_after)
+    assert user_score(path) == pytest.approx(evidence.holdout_after)
 
 
 BY_TIME = SPLIT.replace("random_state=0", "shuffle=False")
@@ -208,7 +208,7 @@ LEAKS = {
 
 
 @pytest.mark.parametrize(("text", "line"), LEAKS.values(), ids=LEAKS)
-def test_her_own_leak_is_named_and_the_study_starts_at_the_split(tmp_path, text, line):
+def test_the_files_own_leak_is_named_and_the_study_starts_at_the_split(tmp_path, text, line):
     plan, _, _, inputs, _ = prepare(write_script(tmp_path, READ + text + MODEL), folds=1)
     [leak] = [finding for finding in plan.findings if finding.state == "failed"]
     assert (leak.file, leak.cell, leak.line) == (plan.file, None, line)
@@ -232,7 +232,7 @@ def test_a_leak_below_the_split_is_named_too_and_its_fix_works(tmp_path):
     assert prepare(script("train"), folds=1).plan.doubts == ()
 
 
-def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_split(lab, tmp_path):
+def test_a_leak_leaves_the_verdict_unchecked_until_the_user_moves_it_below_the_split(lab, tmp_path):
     study = open_study(lab, write_script(tmp_path, READ + ENCODING + XY + SPLIT + MODEL))
     assert "line 10" in "".join(study.warnings)
     assert "Move that step below the split" in why_unchecked(study, "Ridge()", "Ridge(9)")
@@ -242,7 +242,7 @@ def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_spli
     assert prepare(write_script(tmp_path, READ + XY + SPLIT + moved + FIT + SCORE), folds=1).plan.doubts == ()
 
 
-def test_code_above_a_database_that_she_fills_may_not_change_since_its_query_is_replayed(tmp_path):
+def test_code_above_a_database_that_the_user_fills_may_not_change_since_its_query_is_replayed(tmp_path):
     fill = "import sqlite3\ndf['a'] *= 2\ndf.to_sql('t', sqlite3.connect('new.db'))\n"
     query = "df = pd.read_sql('select * from t', sqlite3.connect('new.db'))\n"
     plan, texts, _, _, _ = prepare(write_script(tmp_path, READ + fill + query + XY + SPLIT + MODEL), folds=1)
@@ -261,13 +261,13 @@ def test_the_row_number_of_a_sorted_table_is_no_gain_but_codes_in_the_order_of_t
     approve(study, "'b']", "'b', 'c', 'code']", XY, "df['code'] = pd.factorize(df.patient)[0] % 3\n" + XY)
 
 
-def test_she_can_let_only_a_module_change(lab, tmp_path):
+def test_the_user_can_let_only_a_module_change(lab, tmp_path):
     (tmp_path / "steps.py").write_text(STEPS)
     path = write_script(tmp_path, f"import steps\n{READ}{XY}score = steps.train(X, y)\n")
     study = open_study(lab, path, may_change=["steps.py"])
     assert (study.cells, list(study.files)) == ({}, ["steps.py"])
     evidence = approve(study, "    X_train, X_test,", "    X = X.assign(a=X.a**2)\n    X_train, X_test,")
-    assert (evidence.outdated, her_score(path)) == ("", pytest.approx(evidence.holdout_after))
+    assert (evidence.outdated, user_score(path)) == ("", pytest.approx(evidence.holdout_after))
 
 
 def test_among_2000_columns_the_label_under_another_name_is_hidden(tmp_path):
@@ -302,7 +302,7 @@ def test_a_tracker_hears_of_the_first_run_only(tmp_path, monkeypatch):
     assert prepare(write_script(tmp_path, text), folds=1).inputs["program"].program.excused == set()
 
 
-def test_neither_the_level_of_her_test_groups_nor_their_place_in_the_table_is_a_gain(lab, tmp_path):
+def test_neither_the_level_of_the_test_groups_nor_their_place_in_the_table_is_a_gain(lab, tmp_path):
     table = visits()
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]
     table = table.iloc[table.groupby("patient").cost.transform("mean").argsort()]
@@ -337,7 +337,7 @@ def test_what_fails_only_in_the_sandbox_is_not_blamed_on_the_change(lab, tmp_pat
     assert "With this change" not in evidence
 
 
-def test_a_setting_that_ends_her_run_above_the_score_is_blamed_on_the_change(lab, tmp_path):
+def test_a_setting_that_ends_the_run_above_the_score_is_blamed_on_the_change(lab, tmp_path):
     aside = "from sklearn.preprocessing import StandardScaler\nfirst = StandardScaler().fit_transform(X)[:, 0]\n"
     study = open_study(lab, write_script(tmp_path, READ + XY + aside + SPLIT + MODEL))
     setting = "import sklearn\nsklearn.set_config(transform_output='pandas')\n"

@@ -21,7 +21,7 @@ def prepared(path, score=None, cells=None):
     return prepare_folds(run_file(file_request(path, score, cells), Sandbox()))
 
 
-def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_her_module(tmp_path):
+def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_a_module(tmp_path):
     (tmp_path / "tools.py").write_text(
         "from sklearn.metrics import f1_score\n\ndef report(p, y):\n    print(f1_score(p, y, average='macro'))\n"
     )
@@ -43,7 +43,7 @@ def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_he
     assert (inputs["test_rows"].fits[0].labels != inputs["true_labels"].labels).any()
 
 
-def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay(tmp_path):
+def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_the_files_stay(tmp_path):
     cells = [
         f"{LOAD}\nscratch = df.copy()\nscratch['a'] = scratch['no such column']\n{XY}",
         "X_train, rest, y_train, y_rest = train_test_split(X, y, test_size=0.4)\n"
@@ -72,7 +72,7 @@ def test_one_cell_may_have_it_all_and_a_name_with_the_true_labels_and_duplicates
     assert ["true test labels in kept," in plan.doubts[0], "duplicates" in plan.doubts[1]] == [True, True]
 
 
-def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_path):
+def test_a_script_with_cells_changes_whole_cells_and_the_user_can_choose_others(tmp_path):
     write_rows(tmp_path)
     text = script_text(CELLS, "\n\n# %%\n")
     (path := tmp_path / "circle.py").write_text(text)
@@ -85,7 +85,7 @@ def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_p
 FIT = "model = LogisticRegression().fit(X_train, y_train)"
 
 
-def test_a_package_on_pythonpath_is_no_module_of_hers(tmp_path, monkeypatch):
+def test_a_package_on_pythonpath_is_no_user_module(tmp_path, monkeypatch):
     (tmp_path / "target/boost-1.dist-info").mkdir(parents=True)
     (tmp_path / "target/boost-1.dist-info/RECORD").write_text("boost.py,,\n")
     for name in ("boost", "hers"):

@@ -64,7 +64,7 @@ def test_a_library_is_listed_in_any_usual_way(tmp_path, files):
         ("!pip install pandas  # not lightgbm", False),
     ],
 )
-def test_her_file_may_list_a_library_itself(code, is_listed):
+def test_the_users_file_may_list_a_library_itself(code, is_listed):
     assert ("lightgbm" in installed_by(code)) == is_listed
 
 
@@ -106,7 +106,7 @@ UTILS = "def load_object(path):\n    with open(path, 'rb') as f:\n        return
         ({"a.py": "joblib.load('model.pkl'", "b.ipynb": "{load", "c.py": b"\xff\x00load"}, []),
     ],
 )
-def test_the_code_that_loads_her_model_is_found(tmp_path, files, loaders):
+def test_the_code_that_loads_the_model_is_found(tmp_path, files, loaders):
     write(tmp_path, files)
     assert list(find_loaders(tmp_path, tmp_path / "train.py", ["model.pkl"]).loaders) == loaders
 

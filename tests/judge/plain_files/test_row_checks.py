@@ -14,7 +14,7 @@ from hexdag_lab.judge.plain_files.judging.first_stage import _run_first, check_f
 from hexdag_lab.judge.plain_files.running.confinement.child import cell_process
 from hexdag_lab.judge.plain_files.running.confinement.private_copy import enter_private_copy
 from hexdag_lab.judge.plain_files.source.reading import file_request
-from tests.judge.plain_files.visits import FIT, HEAD, MODEL, READ, SCORE, SPLIT, XY, her_score, visits, write_script
+from tests.judge.plain_files.visits import FIT, HEAD, MODEL, READ, SCORE, SPLIT, XY, user_score, visits, write_script
 
 pytestmark = pytest.mark.process
 
@@ -554,7 +554,7 @@ def test_a_formula_without_a_model_is_checked_as_far_as_its_split_tells(tmp_path
 def test_overlap_is_worth_the_score_of_the_rows_that_are_no_copies(tmp_path):
     text = READ + "train, test = df[:400], df[300:]\n" + SIDES + TREE
     [found] = [finding for finding in first_run(script(tmp_path, text)).findings if finding.state == "failed"]
-    assert found.honest_value == pytest.approx(her_score(script(tmp_path, text.replace("300:", "400:"))))
+    assert found.honest_value == pytest.approx(user_score(script(tmp_path, text.replace("300:", "400:"))))
 
 
 @pytest.mark.slow

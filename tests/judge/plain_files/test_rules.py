@@ -177,7 +177,7 @@ def test_an_unclear_verdict_says_how_many_rows_would_settle_it():
     assert "alike" in rows_to_settle(200, 0.0, (-0.04, 0.04), is_gain=False)
 
 
-def test_an_error_names_the_last_of_her_lines():
+def test_an_error_names_the_last_line_of_user_code():
     trace = '  File "cell 6", line 3, in <module>\n  File "cell 2", line 9, in f\n  File "/lib/base.py", line 1, in fit'
     assert failing_place("a.ipynb", trace) == "cell 2, line 9"
     assert failing_place("a.py", '  File "a.py", line 40, in <module>') == "line 40"
@@ -208,7 +208,7 @@ def test_a_pull_keeps_the_encoding_and_the_line_ends_of_a_script(tmp_path, new):
 
 
 @pytest.mark.parametrize(("name", "text"), [("a.ipynb", notebook_text(CELLS)), ("a.py", script_text())])
-def test_a_cell_that_she_has_edited_is_a_conflict(tmp_path, name, text):
+def test_a_cell_that_the_user_has_edited_is_a_conflict(tmp_path, name, text):
     with pytest.raises(Refused, match="was edited") as refused:
         merged(tmp_path / name, text.replace("Regression()", "Regression(C=2)").encode(), {6: [MODEL, NEIGHBOURS]})
     assert refused.value.rule == "pull-conflict"

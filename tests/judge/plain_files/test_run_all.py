@@ -78,7 +78,7 @@ def test_run_all_waits_for_the_save_of_an_edit_in_any_cell(history, tmp_path, mo
     assert file_request(None, None, None, running=cell).file.texts[3] == SVC
 
 
-def test_a_cell_that_she_has_corrected_and_run_again_is_not_missed(history, tmp_path, monkeypatch) -> None:  # noqa: F811
+def test_a_cell_that_the_user_has_corrected_and_run_again_is_not_missed(history, tmp_path, monkeypatch) -> None:  # noqa: F811
     monkeypatch.setattr(running_cell, "SAVED_WITHIN", 0)
     write(tmp_path / "Untitled.ipynb", [*CELLS, CALL])
     history += [CELLS[1], "model = typo", *CELLS[2:], CALL]
@@ -120,7 +120,7 @@ def test_each_run_all_after_an_edit_shows_its_verdict(history, request_of_cell, 
 
 
 @slow
-def test_without_a_sandbox_the_base_runs_after_her_yes_and_the_kept_report_shows_the_same(
+def test_without_a_sandbox_the_base_runs_after_a_yes_and_the_kept_report_shows_the_same(
     request_of_cell,  # noqa: F811
     tmp_path,
     monkeypatch,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hexdag_lab.judge.plain_files.checks.repeatable import her_seed
+from hexdag_lab.judge.plain_files.checks.repeatable import user_seed
 from hexdag_lab.judge.plain_files.fixes.fixed_file import write_fixes
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
 from tests.judge.plain_files.scored_files import AMOUNTS, HEAD, check_script
@@ -16,13 +16,13 @@ from tests.judge.plain_files.scored_files import AMOUNTS, HEAD, check_script
         (["def broken(:", "Tree(random_state=7)"], 7),
     ],
 )
-def test_the_seed_is_the_first_that_she_uses(texts, seed):
-    assert her_seed(texts) == seed
+def test_the_seed_is_the_first_that_the_user_uses(texts, seed):
+    assert user_seed(texts) == seed
 
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_the_advice_and_the_fix_agree_on_a_seed_from_her_module(tmp_path):
+def test_the_advice_and_the_fix_agree_on_a_seed_from_a_module(tmp_path):
     (tmp_path / "helpers.py").write_text("OPTIONS = dict(random_state=7)\n")
     text = f"import helpers\n{AMOUNTS}model.score(X_test, y_test)\n".replace(", random_state=0", "")
     result = check_script(tmp_path, text)

@@ -12,7 +12,7 @@ from hexdag_lab.judge.plain_files.running.confinement.isolation import isolate
 from hexdag_lab.judge.plain_files.study.experiment import FileExperiment
 from hexdag_lab.judge.plain_files.study.graph import _run_apart
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, her_score, prepare, visits, write_script
+from tests.judge.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, prepare, user_score, visits, write_script
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
@@ -73,10 +73,10 @@ SHIPPED = {
 
 
 @pytest.mark.parametrize(("then", "name", "caveats"), SHIPPED.values(), ids=SHIPPED)
-def test_the_plan_is_about_the_model_that_she_ships(tmp_path, then, name, caveats):
+def test_the_plan_is_about_the_model_that_the_user_ships(tmp_path, then, name, caveats):
     path = write_script(tmp_path, START + LOOP + then)
     plan = prepare(path, folds=1).plan
-    assert plan.value == pytest.approx(her_score(path))
+    assert plan.value == pytest.approx(user_score(path))
     assert (name in plan.model_name, plan.label, kinds(plan)) == (True, "cost", caveats)
     assert plan.rows()[0] == ("Model", plan.headline)
     assert ("final.predict" in plan.call) == (FINAL in then and name == "final")
@@ -142,7 +142,7 @@ REPRODUCED = {
 
 
 @pytest.mark.parametrize(("text", "metric"), REPRODUCED.values(), ids=REPRODUCED)
-def test_the_study_has_her_own_metric(tmp_path, text, metric):
+def test_the_study_has_a_custom_metric(tmp_path, text, metric):
     plan = prepare(write_script(tmp_path, TOOLS + READ + XY + text), folds=1).plan
     assert plan.metric.startswith(metric)
     assert (plan.study_value, "leak" in kinds(plan)) == (None, False)
@@ -165,7 +165,7 @@ OTHER_NUMBER = {
 def test_a_number_that_the_study_cannot_reproduce_leaves_the_verdict_unchecked(tmp_path, text):
     path = write_script(tmp_path, TOOLS + READ + XY + text)
     prepared = prepare(path, folds=1)
-    assert prepared.plan.value == pytest.approx(her_score(path))
+    assert prepared.plan.value == pytest.approx(user_score(path))
     assert prepared.plan.study_value not in (None, pytest.approx(prepared.plan.value))
     assert [finding.state for finding in prepared.plan.findings].count("failed") == 1
 
@@ -241,7 +241,7 @@ SAVED = {
 
 
 @pytest.mark.parametrize(("text", "change", "is_same"), SAVED.values(), ids=SAVED)
-def test_the_last_check_asks_whether_she_saves_the_scored_model(tmp_path, text, change, is_same):
+def test_the_last_check_asks_whether_the_user_saves_the_scored_model(tmp_path, text, change, is_same):
     (tmp_path / "models").mkdir()
     start = START.replace(SPLIT, "") if "X_train" not in text else START
     prepared = prepare(write_script(tmp_path, start + text), folds=1)

@@ -27,7 +27,7 @@ def lab():
         yield lab
 
 
-def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tmp_path, capsys):
+def test_a_notebook_is_improved_and_pulled_and_agents_see_only_the_users_cells(lab, tmp_path, capsys):
     path = write_notebook(tmp_path)
     before = path.read_bytes()
     study = hx.improve(path, lab=lab, agents=[hx.Agent("ada", role="executor")])
@@ -132,7 +132,7 @@ def test_no_cheat_is_better(lab, tmp_path):
     ],
     ids=["package", "file"],
 )  # fmt: skip
-def test_loading_her_data_again_is_unchecked_even_without_a_sandbox(lab, tmp_path, load, again, source):
+def test_loading_the_data_again_is_unchecked_even_without_a_sandbox(lab, tmp_path, load, again, source):
     model = "from sklearn.tree import DecisionTreeRegressor\nmodel = DecisionTreeRegressor(random_state=0)\n"
     split = "from sklearn.model_selection import train_test_split\nA, B, a, b = train_test_split(X, y, random_state=0)"
     path = write_notebook(tmp_path, [load, split, f"{model}model.fit(A, a).score(B, b)"])

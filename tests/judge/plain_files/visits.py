@@ -56,7 +56,7 @@ def prepare(path, **options):
     return prepare_folds(run_file(file_request(path, None, None)._replace(**options), Sandbox()))
 
 
-def her_score(path):
+def user_score(path):
     """The variable `score` after a plain run. The file's module, if it has one, is called `steps`."""
     sys.path.insert(0, str(path.parent))
     try:

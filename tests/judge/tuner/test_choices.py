@@ -69,11 +69,11 @@ def test_a_requirement_is_carried_over_in_the_new_spelling(call, rivals, argumen
     assert set(space.models()) == {space.own, *rivals}
     first = min(rivals - {space.own})
     assert arguments_in(written(space, first)[0], first)[argument] == value
-    hers = arguments_in(call, space.own)
+    original = arguments_in(call, space.own)
     for model in space.models():
         assert argument not in [name for _, name in space.knobs(model)]
         for text in filter(None, written(space, model)):
-            assert not any(one.is_requirement for one in dropped_arguments([hers], [arguments_in(text, model)]))
+            assert not any(one.is_requirement for one in dropped_arguments([original], [arguments_in(text, model)]))
 
 
 @pytest.mark.parametrize(
@@ -91,14 +91,14 @@ def test_a_requirement_is_carried_over_in_the_new_spelling(call, rivals, argumen
         ("SGDClassifier('modified_huber')", "'modified_huber'"),
     ],
 )
-def test_her_kind_stays_if_an_argument_cannot_be_carried_over(call, obstacle):
+def test_the_original_kind_stays_if_an_argument_cannot_be_carried_over(call, obstacle):
     space = space_of(call)
     assert (space.models(), space.obstacles()) == ([space.own], [obstacle])
     assert all(obstacle in text for text in filter(None, written(space, space.own)))
 
 
 @pytest.mark.parametrize("arguments", ["**params", "objective='regression'", "monotone_constraints=[1]"])
-def test_no_loss_is_tried_where_it_could_undo_her_choice(arguments):
+def test_no_loss_is_tried_where_it_could_undo_the_users_choice(arguments):
     assert (0, "objective") not in space_of(f"{LIGHTGBM}({arguments})").knobs(LIGHTGBM)
 
 
@@ -111,7 +111,7 @@ def test_settings_and_neutral_values_restrict_nothing():
     assert set(space_of(call).models()) == WITH_WEIGHTS
 
 
-def test_a_loss_that_the_tuner_has_written_is_not_hers():
+def test_a_loss_that_the_tuner_has_written_is_not_the_users():
     model = LocatedModel("Ridge", ((1, "m = Ridge()"),), 1)
     space = space_of(f"{BOOSTING}(loss='absolute_error')", model=model)
     assert "Ridge" in space.models()
@@ -137,7 +137,7 @@ def test_a_parameter_of_a_node_that_is_a_quantile_is_not_tuned():
         (f"{FOREST}()", "print(m.classes_, m.get_params())", WITH_WEIGHTS),
     ],
 )
-def test_her_later_code_keeps_working(call, later, models):
+def test_the_later_code_keeps_working(call, later, models):
     assert set(space_of(call, later).models()) == models
 
 
@@ -156,7 +156,7 @@ def test_the_code_that_loads_the_model_keeps_working(needs, models):
     assert set(space_of("LogisticRegression()", project=project).models()) == models
 
 
-def test_with_keep_model_hers_is_only_tuned():
+def test_with_keep_model_the_original_is_only_tuned():
     space = space_of("LogisticRegression()", keeps_model=True)
     assert space.models() == ["LogisticRegression"]
     assert not space.is_empty

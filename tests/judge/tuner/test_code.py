@@ -30,21 +30,21 @@ def started(space, model, index=0):
     return text
 
 
-def test_another_model_takes_the_place_of_hers_and_of_its_import():
+def test_another_model_takes_the_place_of_the_original_and_of_its_import():
     assert started(space_of(TREE), FOREST) == (
         "from sklearn.ensemble import RandomForestClassifier\n"
         "tree = RandomForestClassifier(n_estimators=200, random_state=0)  # größer?\n" + TREE.split("?\n")[1]
     )
 
 
-def test_the_new_import_is_sorted_into_those_of_her_cell():
-    hers = "import os\n\nimport numpy as np\nfrom sklearn.metrics import f1_score\n"
-    assert started(space_of(hers + TREE), FOREST).startswith(
-        hers.replace("from sklearn.m", "from sklearn.ensemble import RandomForestClassifier\nfrom sklearn.m")
+def test_the_new_import_is_sorted_into_those_of_the_cell():
+    original = "import os\n\nimport numpy as np\nfrom sklearn.metrics import f1_score\n"
+    assert started(space_of(original + TREE), FOREST).startswith(
+        original.replace("from sklearn.m", "from sklearn.ensemble import RandomForestClassifier\nfrom sklearn.m")
     )
 
 
-def test_an_import_stays_while_a_later_cell_needs_it_and_one_that_she_has_is_not_added():
+def test_an_import_stays_while_a_later_cell_needs_it_and_one_that_is_there_is_not_added():
     space = space_of(
         TREE, above=("from sklearn.ensemble import RandomForestClassifier",), below=("DecisionTreeClassifier()",)
     )
@@ -70,7 +70,7 @@ def test_sparse_input_gets_only_models_and_steps_that_take_it():
     assert "Scaler" not in started(space, "LogisticRegression")
 
 
-def test_her_pipeline_and_her_weights_stay_and_a_parameter_without_a_use_goes():
+def test_the_pipeline_and_the_weights_stay_and_a_parameter_without_a_use_goes():
     space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), ModelInput())
     assert started(space, FOREST) == (
         "from sklearn.ensemble import RandomForestClassifier\n\n\n"
@@ -108,11 +108,11 @@ def test_an_argument_that_is_a_parameter_is_tuned_as_a_parameter_and_a_seed_is_n
         ("fitted = tree\nfitted.get_depth()", []),
     ],
 )
-def test_models_must_have_what_her_later_lines_use(later, models):
+def test_models_must_have_what_the_later_lines_use(later, models):
     assert set(space_of(TREE, below=(later,)).models()) == {"DecisionTreeClassifier", *models}
 
 
-def test_what_she_asks_of_another_model_does_not_count():
+def test_what_the_user_asks_of_another_model_does_not_count():
     assert space_of(TREE, below=("other.coef_",)).models() == space_of(TREE).models()
 
 
@@ -136,7 +136,7 @@ def test_only_the_model_that_is_scored_changes():
         ),
     ],
 )
-def test_her_own_call_is_tuned_in_her_spelling(before, after):
+def test_the_original_call_is_tuned_in_its_spelling(before, after):
     above = ("from sklearn.ensemble import RandomForestRegressor as RFR\nimport sklearn.ensemble as en",)
     space = space_of(before, above=above)
     candidate = Candidate(space.own, {**space.unchanged().values, (0, "max_depth"): 9})
@@ -196,6 +196,6 @@ def test_each_candidate_reads_back_as_itself_and_is_valid_for_scikit_learn(name)
         ("grid = np.linspace(0, 9)[:, None]\nplt.plot(grid, line.predict(grid))", False),
     ],
 )
-def test_a_regression_line_that_she_draws_stays_straight(plot, is_kept):
+def test_a_regression_line_that_the_user_draws_stays_straight(plot, is_kept):
     space = space_of("line = Ridge().fit(X, y)\ny_pred = np.array(line.predict(X_test))", below=(plot,))
     assert (space.models() == ["Ridge"]) == is_kept

@@ -57,8 +57,8 @@ def first_tries(space, count, outcome=lambda candidate: {"gain": 0.1}, **limits)
 
 
 @pytest.mark.parametrize(("is_fast", "second"), [(True, "DecisionTreeClassifier"), (False, LOGISTIC)])
-def test_cheap_models_come_before_forests_and_hers_is_among_them_if_it_is_fast(is_fast, second):
-    models = [one.model for one in first_tries(space_of("DecisionTreeClassifier()", is_hers_fast=is_fast), 5)]
+def test_cheap_models_come_before_forests_and_the_original_is_among_them_if_it_is_fast(is_fast, second):
+    models = [one.model for one in first_tries(space_of("DecisionTreeClassifier()", is_original_fast=is_fast), 5)]
     assert models[:2] == [BOOSTING, second]
     assert models.index(LOGISTIC) < models.index(FOREST)
 
@@ -115,7 +115,7 @@ def test_lightgbm_is_not_tried_on_what_it_refuses(monkeypatch, features, suits):
         ("{0: 2, 1: 1}", (0, 1)),
     ],
 )
-def test_each_model_can_be_fitted_with_her_class_weights(weights, classes):
+def test_each_model_can_be_fitted_with_the_class_weights(weights, classes):
     text = f"from sklearn.ensemble import {FOREST}\nmodel = {FOREST}(class_weight={weights})"
     space = SearchSpace(TunedCode({1: text}, rows=600), ModelInput())
     assert len(space.models()) > 1

@@ -43,7 +43,7 @@ def test_no_other_model_is_tuned_in_place_of_an_unknown_one():
     assert space_of(unknown, "Net", 3).is_empty
 
 
-def test_the_model_that_another_agent_scores_in_place_of_hers_is_tuned():
+def test_the_model_that_another_agent_scores_in_place_of_the_original_is_tuned():
     now = {5: "a = Ridge()\nb = SVR()\np = b.predict(T)\nmae(t, p)"}
     assert space_of({5: "a = Ridge()\np = a.predict(T)\nmae(t, p)"}, now=now, score="mae(t, p)").own == "SVR"
 
@@ -92,7 +92,7 @@ def test_arguments_that_another_model_shares_are_not_edited():
         ("CatBoostClassifier(max_depth=7, random_seed=1)", "depth"),
     ],
 )
-def test_an_argument_is_tuned_under_the_name_that_she_wrote(call, knob):
+def test_an_argument_is_tuned_under_the_name_that_the_user_wrote(call, knob):
     assert written(space_of({5: call}, call.partition("(")[0]), **{knob: 8}) == {5: call.replace("7", "8")}
 
 
@@ -124,7 +124,7 @@ def test_the_data_decides_what_is_tried(name, data, models):
         "for strength in (1, 10):\n    Ridge(alpha=strength).fit(X, y)",
     ],
 )
-def test_code_that_only_her_class_allows_keeps_that_class(text):
+def test_code_that_only_the_original_class_allows_keeps_that_class(text):
     assert space_of({5: text}).models() == ["Ridge"]
 
 
@@ -136,13 +136,13 @@ def test_code_that_only_her_class_allows_keeps_that_class(text):
         ("m = GridSearchCV(Ridge(), {'alpha': [1, 2]})", False),
     ],
 )
-def test_she_is_told_if_her_search_rules_out_other_models(text, is_kept):
+def test_the_user_is_told_if_the_search_rules_out_other_models(text, is_kept):
     warnings = list(_warnings(TunedCode({5: text}), None, ()))
     assert ["because your own search" in warning for warning in warnings] == ([True] if is_kept else [])
     assert (BOOSTING not in SearchSpace(TunedCode({5: text}), ModelInput()).models()) == is_kept
 
 
-def test_a_search_for_another_model_does_not_hold_hers():
+def test_a_search_for_another_model_does_not_hold_the_original():
     assert BOOSTING in space_of({5: "a = Ridge()\nb = GridSearchCV(SVR(), grid)"}).models()
 
 
@@ -165,7 +165,7 @@ def test_after_new_features_each_kind_comes_again_with_its_best_settings():
         history.append(Attempted(expected, 2.0))
 
 
-def test_methods_of_her_own_class_and_attributes_behind_hasattr_restrict_nothing():
+def test_methods_of_a_custom_class_and_attributes_behind_hasattr_restrict_nothing():
     text = "job = Job(Ridge())\njob.save_model()\nif hasattr(job.model, 'coef_'):\n    print(job.model.coef_)\n"
     assert space_of({5: text}).restrictions() == []
     assert space_of({5: text.replace("hasattr", "wanted")}).restrictions() == ["coef_"]
@@ -181,7 +181,7 @@ def test_methods_of_her_own_class_and_attributes_behind_hasattr_restrict_nothing
         ("\nm = LDA()\nm.fit(X, y).transform(X)", ["transform"]),
     ],
 )
-def test_what_she_asks_of_objects_near_her_model_restricts_nothing(text, needs):
+def test_what_the_user_asks_of_objects_near_the_model_restricts_nothing(text, needs):
     name = "LinearDiscriminantAnalysis"
     assert space_of({5: text.replace("LDA", name)}, name, 2).restrictions() == needs
 
@@ -209,7 +209,7 @@ def test_a_search_that_leaves_nothing_to_tune_gets_rivals(later, expected):
         ("loss='quantile'", "pinball", True, {None}),
     ],
 )
-def test_boosting_starts_with_the_losses_that_suit_her_metric_and_labels(hers, metric, is_positive, losses):
+def test_boosting_starts_with_the_losses_that_suit_the_metric_and_labels(hers, metric, is_positive, losses):
     data = ModelInput(has_positive_labels=is_positive)
     space = space_of({5: f"{BOOSTING}({hers})"}, BOOSTING, metric=metric, data=data, rows=500)
     assert {start.values.get((0, "loss")) for start in space.starts(BOOSTING)} == losses

@@ -46,11 +46,11 @@ def test_it_tries_each_strong_model_and_then_mostly_tunes_the_best(capfd):
 
 
 @pytest.mark.parametrize(("above", "relation"), [("svm = SVC()\nsvm.score(T)", "beside"), ("T = 1", "in place of")])
-def test_a_model_that_joins_her_comparison_is_not_said_to_replace_hers(tmp_path, above, relation):
-    plan, hers, _ = change_of(tmp_path, above, "tree = DecisionTreeClassifier()\ntree_acc = tree.score(T)")
+def test_a_model_that_joins_the_comparison_is_not_said_to_replace_the_original(tmp_path, above, relation):
+    plan, original, _ = change_of(tmp_path, above, "tree = DecisionTreeClassifier()\ntree_acc = tree.score(T)")
     plan.model = SimpleNamespace(class_name="DecisionTreeClassifier")
-    space = SearchSpace(TunedCode(hers, score="tree.score(T)"), ModelInput())
-    _, reason = next_candidate(space, [], 0, keeps_hers=partial(_joins_comparison, plan, hers, space))
+    space = SearchSpace(TunedCode(original, score="tree.score(T)"), ModelInput())
+    _, reason = next_candidate(space, [], 0, keeps_user_model=partial(_joins_comparison, plan, original, space))
     assert reason.endswith(f", {relation} a decision tree")
 
 

@@ -83,7 +83,7 @@ def approve(lab, file, **options):
     return study, proposal
 
 
-def test_a_script_is_pulled_with_true_names_beside_her_edit_and_can_be_taken_back(lab):
+def test_a_script_is_pulled_with_true_names_beside_the_users_edit_and_can_be_taken_back(lab):
     path = Path("job.py")
     path.write_text(SCRIPT)
     study, proposal = approve(lab, "job.py")
@@ -100,7 +100,7 @@ def test_a_script_is_pulled_with_true_names_beside_her_edit_and_can_be_taken_bac
     assert path.read_text() == f"# My job\n{SCRIPT}"
 
 
-def test_the_further_entry_of_her_comparison_gives_the_test_score(lab):
+def test_the_further_entry_of_the_comparison_gives_the_test_score(lab):
     v4 = nbformat.v4
     cells = [*map(v4.new_code_cell, (IMPORTS, SPLIT, COMPARED)), v4.new_markdown_cell("The decision tree wins.")]
     nbformat.write(v4.new_notebook(cells=cells), "a.ipynb")
@@ -126,7 +126,7 @@ SAVE = 'joblib.dump(model, "model.joblib")\n'
 
 
 @pytest.mark.parametrize("is_last", [True, False], ids=["the last, which she saves", "the first"])
-def test_the_repeated_block_gives_the_test_score_and_hers_stays(lab, is_last):
+def test_the_repeated_block_gives_the_test_score_and_the_original_stays(lab, is_last):
     blocks = [RIVAL, APART + SAVE] if is_last else [APART, RIVAL]
     script = "\n".join([IMPORTS, SPLIT, "scores = {}", *blocks])
     path = Path("job.py")
@@ -144,7 +144,7 @@ def test_the_repeated_block_gives_the_test_score_and_hers_stays(lab, is_last):
     assert not is_last or "Boosting" in repr(joblib.load("model.joblib"))
 
 
-def test_the_tuner_keeps_her_kind_of_model_if_no_other_can_join_her_comparison(lab):
+def test_the_tuner_keeps_the_original_kind_of_model_if_no_other_can_join_the_comparison(lab):
     tree = "tree = DecisionTreeRegressor(max_depth=1).fit(X_train, y_train)\nscore = tree.score(X_test, y_test)"
     linear = "linear = LinearRegression().fit(X_train, y_train).score(X_test, y_test)"
     Path("job.py").write_text("\n".join([IMPORTS, SPLIT, linear, tree, "print(score - linear)\n"]))
@@ -155,7 +155,7 @@ def test_the_tuner_keeps_her_kind_of_model_if_no_other_can_join_her_comparison(l
 
 
 @pytest.mark.parametrize("above", ['print("Decision', "score = "], ids=["below the score", "above it"])
-def test_a_rename_that_breaks_her_file_is_undone_and_the_name_is_listed(lab, above):
+def test_a_rename_that_breaks_the_file_is_undone_and_the_name_is_listed(lab, above):
     lookup = 'name = "eertd"[::-1]\ndtree = globals()[name]\n'
     Path("job.py").write_text(SCRIPT.replace(above, lookup + above))
     study, proposal = approve(lab, "job.py")
@@ -165,7 +165,7 @@ def test_a_rename_that_breaks_her_file_is_undone_and_the_name_is_listed(lab, abo
     assert runpy.run_path("job.py")["score"] == pytest.approx(proposal.evidence.holdout_after)
 
 
-def test_another_agent_builds_on_her_names_and_is_told_what_its_own_model_leaves_stale(lab):
+def test_another_agent_builds_on_the_original_names_and_is_told_what_its_own_model_leaves_stale(lab):
     Path("job.py").write_text(SCRIPT)
     agents = [hx.Agent("ada", role="executor"), OneIdea().as_agent()]
     study = hx.improve("job.py", lab=lab, agents=agents, experiments=5, folds=1, sandbox=False)

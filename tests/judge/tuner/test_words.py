@@ -32,7 +32,7 @@ def space_of(text, data=SPARSE, **code):
     return SearchSpace(TunedCode({1: text}, rows=4000, **code), data)
 
 
-def test_her_own_linear_model_comes_first_with_weighted_pairs_of_words():
+def test_the_original_linear_model_comes_first_with_weighted_pairs_of_words():
     space = space_of(IMPORT + REVIEWS)
     candidate, _ = next_candidate(space, [Attempted(space.unchanged(), 0.0)], 0)
     assert space.texts_for(candidate)[1].splitlines()[:4] == [
@@ -72,7 +72,7 @@ def test_each_setting_reads_back_as_itself_and_is_valid(call):
         ('make_pipeline(CountVectorizer())["countvectorizer"]', {}, {"ngram_range", "min_df"}),
     ],
 )
-def test_what_she_has_decided_stays(call, options, settings):
+def test_what_the_user_has_decided_stays(call, options, settings):
     space = space_of(REVIEWS.replace(REVIEWS.splitlines()[0], f"words = {call}"), **options)
     assert {name for where, name in space.knobs(space.own) if where == WORDS} == settings
 

@@ -150,7 +150,7 @@ class _Search:
             lines = FeatureRecipe(seen.site, choice.choose(limit, with_steps=False), obstacle)
         if wiring is None or not lines.features:
             return lines
-        if moved := self._beside_her_features(seen, lines):
+        if moved := self._beside_user_features(seen, lines):
             return moved
         return lines if wiring.delivers(lines.features) and self._serves_test_rows(seen, lines) else None
 
@@ -169,7 +169,7 @@ class _Search:
         routed = router.find([feature for feature in features if feature.step], lines)
         return routed._replace(features=features) if routed and len(routed.features) == len(features) else None
 
-    def _beside_her_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
+    def _beside_user_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
         """A part of the index's date can be made in any frame, so it need not join a list such as `WEATHER`."""
         frame = seen.frames[0]
         if not all(feature.lists and frame.columns.intersection(feature.sources).empty for feature in recipe.features):

@@ -191,9 +191,9 @@ class _StepWriter:
             raise LookupError("no model")
         text = self._regions[call.place]
         pipeline = pipeline_around(text, call.node)
-        hers = pipeline and pipeline.steps and column_transformer_of(pipeline.steps[0], self._regions, call.place)
-        if hers:
-            region, transformer = hers
+        existing = pipeline and pipeline.steps and column_transformer_of(pipeline.steps[0], self._regions, call.place)
+        if existing:
+            region, transformer = existing
             self._extend(region, transformer)
             return region, transformer.lineno
 

@@ -106,7 +106,7 @@ class Tuning(BuiltInExperiments):
         own = [experiment for experiment in study.experiments if experiment.by == study.agent]
         for base in (_last_of_others(study), study.baseline):
             space, past = _space_of(study, base, own)
-            if not space.is_empty and not _has_lost_her_model(space, base, terms.plan):
+            if not space.is_empty and not _has_lost_user_model(space, base, terms.plan):
                 break
         else:
             why = _nothing_to_tune(space, terms.plan, terms.may_change)
@@ -119,9 +119,11 @@ class Tuning(BuiltInExperiments):
         allowed = time_budget(study).allowed
         read = partial(_changeable, terms=terms, shipping=study.shipping)
         history = history_of(study, past, base, space, read)
-        hers, _ = read(study.baseline.dag)
-        keeps_hers = partial(_joins_comparison, terms.plan, hers, space)
-        chosen = next_candidate(space, history, self.seed, noise=noise, allowed=allowed, keeps_hers=keeps_hers)
+        original, _ = read(study.baseline.dag)
+        keeps_user_model = partial(_joins_comparison, terms.plan, original, space)
+        chosen = next_candidate(
+            space, history, self.seed, noise=noise, allowed=allowed, keeps_user_model=keeps_user_model
+        )
         if chosen is None:
             return None
         candidate, reason = chosen
@@ -169,7 +171,7 @@ def _as_try(study: Study, experiment: Experiment) -> MatrixTry:
     return MatrixTry(has_sparse_words(texts), experiment.gain, experiment.noise)
 
 
-def _has_lost_her_model(space: SearchSpace, base: Experiment, plan: FilePlan | None) -> bool:
+def _has_lost_user_model(space: SearchSpace, base: Experiment, plan: FilePlan | None) -> bool:
     """Whether another agent has replaced the model that the tuner is to keep."""
     if plan is None or not plan.keep_model or base.parent is None:
         return False
@@ -208,13 +210,13 @@ def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[
 
 
 def _write_model(
-    plan: FilePlan, hers: _CodeTexts, before: _CodeTexts, after: _CodeTexts, texts: _CodeTexts
+    plan: FilePlan, original: _CodeTexts, before: _CodeTexts, after: _CodeTexts, texts: _CodeTexts
 ) -> _CodeTexts | None:
     """Return `texts` with the model and settings that the tuner has written from `before` to `after`.
 
     It serves a smaller proposal, whose model may have lost its pipeline. None if there is no such model."""
-    candidate = SearchSpace(_code_of_file(plan, before, hers), ModelInput()).candidate_in(after, {})
-    code = _code_of_file(plan, texts, hers)
+    candidate = SearchSpace(_code_of_file(plan, before, original), ModelInput()).candidate_in(after, {})
+    code = _code_of_file(plan, texts, original)
     if has_sparse_words(after) and not has_sparse_words(before):
         code = SearchSpace(code, ModelInput()).made_sparse() or code
     data = _model_input(plan, code, [])
@@ -274,22 +276,22 @@ def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mappi
     return code._replace(keeps_model=plan.keep_model or _is_held_by_comparison(plan, code._replace(texts=unchanged)))
 
 
-def _is_held_by_comparison(plan: FilePlan, hers: TunedCode) -> bool:
+def _is_held_by_comparison(plan: FilePlan, original: TunedCode) -> bool:
     """Whether the user compares the model with others in a way that no further one can join."""
-    space = SearchSpace(hers, ModelInput())
+    space = SearchSpace(original, ModelInput())
     other = next((model for model in space.models() if model != space.own), None)
     if other is None:
         return False
-    return loses_member(plan, hers.texts, {**hers.texts, **space.texts_for(space.completed(other, {}))})
+    return loses_member(plan, original.texts, {**original.texts, **space.texts_for(space.completed(other, {}))})
 
 
-def _joins_comparison(plan: FilePlan | None, hers: _CodeTexts, space: SearchSpace, candidate: Candidate) -> bool:
+def _joins_comparison(plan: FilePlan | None, original: _CodeTexts, space: SearchSpace, candidate: Candidate) -> bool:
     """Whether a candidate's model is added to those that the user compares, and so replaces none."""
     if plan is None or space.own != plan.model.class_name or candidate.model == space.own:
         return False
     texts = {**space.texts, **space.texts_for(candidate)}
     with suppress(RecursionError):  # an expression in the user's code is too deep to follow
-        return tidy(plan, hers, hers, texts, Tidying(), is_built_in=True).keeps_hers
+        return tidy(plan, original, original, texts, Tidying(), is_built_in=True).keeps_user_model
     return False
 
 

@@ -129,11 +129,11 @@ class OwnerChoices(NamedTuple):
         return None
 
 
-def choices_of(call: EstimatorCall, text: str, hers: Collection[str] | None = None) -> OwnerChoices:
-    """Return the choices in a call. `hers` are the kinds that the unchanged code has, if that is known."""
+def choices_of(call: EstimatorCall, text: str, original_kinds: Collection[str] | None = None) -> OwnerChoices:
+    """Return the choices in a call. `original_kinds` are the kinds that the unchanged code has, if that is known."""
     stated = requirements_in({name: literal(value) for name, value in call.arguments.items()})
-    if hers is not None:
-        tuners_kinds = set(_TUNED_KINDS).difference(hers)
+    if original_kinds is not None:
+        tuners_kinds = set(_TUNED_KINDS).difference(original_kinds)
         stated = {name: requirement for name, requirement in stated.items() if requirement.kind not in tuners_kinds}
     hidden = [] if call.unpacked is None else [f"**{ast.unparse(call.unpacked)}"]
     # A number in the first place is a size or a penalty, as in KNeighborsClassifier(5).

@@ -85,7 +85,7 @@ def facts_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> Searc
             by_class.setdefault(record.summary.new.estimator, []).append(record)
     answers = filter(None, (_answer_of(look) for look in _looks_at(study, base)))
     return SearchFacts(
-        is_hers_fast=study.terms.baseline_seconds <= FAST_SHARE * study.terms.seconds,
+        is_original_fast=study.terms.baseline_seconds <= FAST_SHARE * study.terms.seconds,
         failed=frozenset(name for name, records in by_class.items() if all(map(_has_failed, records))),
         too_slow=frozenset(name for name, records in by_class.items() if all(map(_is_too_slow, records))),
         rounds=dict(answers),

@@ -33,7 +33,7 @@ class SearchFacts(NamedTuple):
     """What the study has shown so far.
 
     Attributes:
-        is_hers_fast: Whether an experiment with the original model takes little of the time.
+        is_original_fast: Whether an experiment with the original model takes little of the time.
         failed: The classes that have only failed.
         too_slow: Those that have only run out of time.
         rounds: The numbers of trees that were found for this code.
@@ -41,7 +41,7 @@ class SearchFacts(NamedTuple):
         was_kept_dense: Whether that step was kept. Only the present model is then tried; the others do not need it.
     """
 
-    is_hers_fast: bool = False
+    is_original_fast: bool = False
     failed: frozenset[str] = frozenset()
     too_slow: frozenset[str] = frozenset()
     rounds: Mapping[RoundsQuestion, int] = {}
@@ -61,7 +61,7 @@ class Lineup(NamedTuple):
     """
 
     present: Family
-    hers: Family
+    original: Family
     task: ModelTask
     usage: ModelUsage
     data: ModelInput
@@ -84,8 +84,8 @@ class Lineup(NamedTuple):
         is_small = self.rows <= MAX_KERNEL_ROWS and not self.data.is_sparse
         if self.task == "classifier" and is_small and (self.is_scaled or self._allows_pipeline):
             slow.append(families.KERNEL)
-        if not (self.data.is_sparse and self.hers in (families.FOREST, families.EXTRA_TREES)):
-            slow.append(self.hers)
+        if not (self.data.is_sparse and self.original in (families.FOREST, families.EXTRA_TREES)):
+            slow.append(self.original)
         suited = list(filter(self._suits, slow))
         present = [] if self.facts.was_made_sparse else [self.present]
         return list(dict.fromkeys([*self.quick_models(), *self._names([*suited, *present])]))
@@ -95,12 +95,14 @@ class Lineup(NamedTuple):
         if self.facts.was_kept_dense:
             return self._names([self.present])
         linear = list(filter(self._suits, [families.LOGISTIC, families.RIDGE]))
-        is_hers_quick = self.facts.is_hers_fast and self.hers is self.present and not self.facts.was_made_sparse
-        hers = [self.hers] if is_hers_quick else []
+        is_original_quick = (
+            self.facts.is_original_fast and self.original is self.present and not self.facts.was_made_sparse
+        )
+        originals = [self.original] if is_original_quick else []
         boosting = list(filter(self._suits, self._boosting()))
         if self.data.is_sparse and (self.task == "classifier" or self.present.has("coef_")):
-            return self._names([*linear, *hers, *boosting])
-        return self._names([*boosting, *hers, *linear])
+            return self._names([*linear, *originals, *boosting])
+        return self._names([*boosting, *originals, *linear])
 
     def _names(self, kinds: list[Family]) -> list[str]:
         """Their classes for this task, each once. A family may have none."""
@@ -219,11 +221,11 @@ class Lineup(NamedTuple):
             return False
         if family is families.LIGHTGBM and not self.data.suits_lightgbm:
             return False
-        if self.data.has_categories and self.hers.takes_categories and not family.takes_categories:
+        if self.data.has_categories and self.original.takes_categories and not family.takes_categories:
             return False
-        if self.data.has_categories and self.hers is families.CATBOOST:  # it alone takes columns of text
+        if self.data.has_categories and self.original is families.CATBOOST:  # it alone takes columns of text
             return False
-        if self.data.targets > 1 and self.hers.takes_targets and not family.takes_targets:
+        if self.data.targets > 1 and self.original.takes_targets and not family.takes_targets:
             return False
         if self._lacks_imputer(family) and not self._allows_pipeline:
             return False

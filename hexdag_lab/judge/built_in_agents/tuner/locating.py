@@ -51,8 +51,8 @@ def scored_calls(
         return members
 
     old_calls = estimator_calls(dict(model.texts), imports)
-    hers = _her_call(old_calls, model)
-    successor = _successor(hers, old_calls, calls) if hers else None
+    original = _original_call(old_calls, model)
+    successor = _successor(original, old_calls, calls) if original else None
     old_labels = {call.label for call in old_calls}
     if successor is not None and all(call.label in old_labels for call in calls):
         return [successor]
@@ -72,20 +72,22 @@ def remembered_calls(
     return scored_calls(dict(texts), dict(imports), score, model)
 
 
-def _her_call(calls: Sequence[EstimatorCall], model: LocatedModel) -> EstimatorCall | None:
+def _original_call(calls: Sequence[EstimatorCall], model: LocatedModel) -> EstimatorCall | None:
     alike = [call for call in calls if (call.place, call.name) == (model.place, model.name)]
     return min(alike, key=lambda call: abs(call.node.lineno - model.line), default=None)
 
 
-def _successor(hers: EstimatorCall, old: Sequence[EstimatorCall], new: Sequence[EstimatorCall]) -> EstimatorCall | None:
+def _successor(
+    original: EstimatorCall, old: Sequence[EstimatorCall], new: Sequence[EstimatorCall]
+) -> EstimatorCall | None:
     """Lines move and classes are replaced, so a model is known by what it is assigned to."""
-    before = [call for call in old if (call.place, call.label) == (hers.place, hers.label)]
-    after = [call for call in new if (call.place, call.label) == (hers.place, hers.label)]
-    if not after and len(old) == len(new) == 1 and new[0].label == hers.label:  # it has moved to another cell
+    before = [call for call in old if (call.place, call.label) == (original.place, original.label)]
+    after = [call for call in new if (call.place, call.label) == (original.place, original.label)]
+    if not after and len(old) == len(new) == 1 and new[0].label == original.label:  # it has moved to another cell
         return new[0]
     if len(before) == len(after):
-        return after[before.index(hers)]
-    others = {ast.dump(call.node) for call in before if call is not hers}
+        return after[before.index(original)]
+    others = {ast.dump(call.node) for call in before if call is not original}
     return next((call for call in reversed(after) if ast.dump(call.node) not in others), None)
 
 

@@ -39,12 +39,12 @@ def next_candidate(
     *,
     noise: float | None = None,
     allowed: float = inf,
-    keeps_hers: Callable[[Candidate], bool] = lambda candidate: False,
+    keeps_user_model: Callable[[Candidate], bool] = lambda candidate: False,
 ) -> tuple[Candidate, str] | None:
     """Return what to try next, and the reason. The same history and seed give the same answer.
 
     `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has.
-    `keeps_hers` tells whether a new model would join the file's comparison of models, and so replace none."""
+    `keeps_user_model` tells whether a new model would join the file's comparison of models, and so replace none."""
     # A faster leader needs less time for its verdict, so `allowed` may grow. What was too slow then gets another try.
     history = [past for past in history if not (past.is_too_slow and RETRY_MARGIN * past.seconds < allowed)]
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
@@ -52,7 +52,7 @@ def next_candidate(
     for start in _waiting_starts(space, by_model, lagging):
         attempts = by_model[start.model]
         if _expected_seconds(start, attempts) <= allowed:
-            reason = _first_reason(space, start, is_retry=_is_retry(attempts), keeps_hers=keeps_hers(start))
+            reason = _first_reason(space, start, is_retry=_is_retry(attempts), keeps_user_model=keeps_user_model(start))
             return start, reason + _of_words(space, start)
     for model in _in_turn(space, by_model, lagging):
         attempts = by_model[model]
@@ -60,7 +60,7 @@ def next_candidate(
         candidate = _refine(knobs, attempts, noise or 0.0, allowed)
         candidate = candidate or _ask_optuna(model, knobs, attempts, f"{seed} {len(history)}", allowed)
         if candidate is not None:
-            reason = _tuning_reason(space, candidate, attempts, keeps_hers=keeps_hers(candidate))
+            reason = _tuning_reason(space, candidate, attempts, keeps_user_model=keeps_user_model(candidate))
             return candidate, reason + _of_words(space, candidate)
     return None
 
@@ -301,30 +301,35 @@ def _within(knob: Knob, value: KnobValue) -> KnobValue:
     return round(nearest) if isinstance(knob.low, int) else nearest
 
 
-def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool, keeps_hers: bool) -> str:
+def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool, keeps_user_model: bool) -> str:
     title, knobs = BY_CLASS[start.model][0].title, space.knobs(start.model)
     values = _listed({setting: value for setting, value in start.values.items() if value != knobs[setting].default})
     reason = f"Try {title} with {values or 'its usual settings'}"
     if is_retry:
         return f"{reason} again, now prepared for this data"
     if start.model != space.own:
-        return f"{reason}, {_relation_to_own(space, title, keeps_hers=keeps_hers)}"
+        return f"{reason}, {_relation_to_own(space, title, keeps_user_model=keeps_user_model)}"
     return f"{reason}, on scaled features" if space.steps(start.model) else reason
 
 
-def _tuning_reason(space: SearchSpace, candidate: Candidate, attempts: Sequence[Attempted], *, keeps_hers: bool) -> str:
+def _tuning_reason(
+    space: SearchSpace, candidate: Candidate, attempts: Sequence[Attempted], *, keeps_user_model: bool
+) -> str:
     title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
     how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
     if candidate.model != space.own:
-        return f"{how} {title}, {_relation_to_own(space, title, keeps_hers=keeps_hers)}: {_listed(candidate.values)}"
+        return (
+            f"{how} {title}, {_relation_to_own(space, title, keeps_user_model=keeps_user_model)}: "
+            f"{_listed(candidate.values)}"
+        )
     return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
 
 
-def _relation_to_own(space: SearchSpace, new_title: str, *, keeps_hers: bool) -> str:
+def _relation_to_own(space: SearchSpace, new_title: str, *, keeps_user_model: bool) -> str:
     title = BY_CLASS[space.own][0].title
     if title == new_title:  # two classes are "gradient boosting"
         title = space.own
-    return f"beside {title}" if keeps_hers else f"in place of {title}"
+    return f"beside {title}" if keeps_user_model else f"in place of {title}"
 
 
 def _listed(values: Mapping[KnobKey, KnobValue]) -> str:

@@ -136,14 +136,14 @@ class SearchSpace:
         texts = [*code.above, *code.texts.values()]
         usage = usage_of(model, [statement for text in (*texts, *code.below) for statement in statements_in(text)])
         usage = with_loaders(usage, model, code.project)
-        hers = model.family
+        original = model.family
         if code.model is not None and code.model.name in families.BY_CLASS:
-            hers = families.BY_CLASS[code.model.name][0]
+            original = families.BY_CLASS[code.model.name][0]
         is_scaled = any(re.search(r"(Scaler|Tfidf\w+)\(", text) for text in texts)
         listed = code.project.libraries
         return Lineup(
             present=model.family,
-            hers=hers,
+            original=original,
             task=model.task,
             usage=usage,
             data=data,
@@ -157,10 +157,10 @@ class SearchSpace:
         )
 
     def _choices(self, call: EstimatorCall) -> OwnerChoices:
-        return choices_of(call, self._code.texts[call.place], self._her_kinds)
+        return choices_of(call, self._code.texts[call.place], self._original_kinds)
 
     @cached_property
-    def _her_kinds(self) -> set[str] | None:
+    def _original_kinds(self) -> set[str] | None:
         """The kinds of requirement in the unchanged code. A loss that the tuner has written is none."""
         if self._code.model is None:
             return None
@@ -445,8 +445,8 @@ class SearchSpace:
         """Add what is not tuned: enough trees or iterations, the owner's choices, and a seed."""
         usual = {}
         for name, least in family.always.items():
-            hers = literal(written[name]) if name in written else 0
-            if isinstance(hers, int) and hers < least and not self._is_in_grid(family, name):
+            written_value = literal(written[name]) if name in written else 0
+            if isinstance(written_value, int) and written_value < least and not self._is_in_grid(family, name):
                 usual[name] = str(least)
         usual |= arguments
         usual |= {name: code for name, code in self._choices(call).carried_to(family).items() if name not in written}

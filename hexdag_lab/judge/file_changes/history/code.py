@@ -134,7 +134,7 @@ def keys_by_cell(cells: Mapping[int, str]) -> dict[int, tuple[bytes, ...]]:
 @lru_cache(maxsize=64)  # one version is compared with many
 def _keys_by_cell(cells: tuple[tuple[int, str], ...]) -> dict[int, tuple[bytes, ...]]:
     sorted_cells = sort_cells(dict(cells))
-    return {number: tuple(map(statement_key, cell.hers)) for number, cell in sorted_cells.items()}
+    return {number: tuple(map(statement_key, cell.user_statements)) for number, cell in sorted_cells.items()}
 
 
 def statement_key(statement: ast.stmt) -> bytes:

@@ -31,8 +31,8 @@ def unified_diff(old: FileCode | None, new: FileCode) -> str:
     name = new.path.name
     parts: list[str] = []
     if is_notebook(name):
-        before = cells_of_hers(old.cells)
-        after = cells_of_hers(new.cells)
+        before = user_cells_of(old.cells)
+        after = user_cells_of(new.cells)
         for was, now in pair_cells(before, after):
             labels = (f"{name}, cell {was or now}", f"{name}, cell {now or was}")
             parts += _diff(before.get(was or 0, ""), after.get(now or 0, ""), *labels)
@@ -57,7 +57,7 @@ def _lines(text: str) -> list[str]:
 def head_like(code: FileCode, partial: FileCode) -> FileCode:
     """Return some code down to where partial code ends. What follows there is not known, and so no change."""
     if is_notebook(code.path.name):
-        pairs = pair_cells(cells_of_hers(partial.cells), cells_of_hers(code.cells))
+        pairs = pair_cells(user_cells_of(partial.cells), user_cells_of(code.cells))
         last = max((now for was, now in pairs if was and now), default=max(code.cells, default=0))
         return code._replace(cells={number: text for number, text in code.cells.items() if number <= last})
     known = lines_of(partial.cells[1])
@@ -73,10 +73,10 @@ def head_like(code: FileCode, partial: FileCode) -> FileCode:
     return code._replace(cells={1: "".join(lines[: end + edited_count])})
 
 
-def cells_of_hers(cells: Mapping[int, str]) -> dict[int, str]:
+def user_cells_of(cells: Mapping[int, str]) -> dict[int, str]:
     """Return the cells that are not blank, and do not only call us."""
     sorted_cells = sort_cells(cells)
-    ours = {number for number, cell in sorted_cells.items() if cell.our_lines and not cell.hers}
+    ours = {number for number, cell in sorted_cells.items() if cell.our_lines and not cell.user_statements}
     return {number: text for number, text in cells.items() if text.strip() and number not in ours}
 
 

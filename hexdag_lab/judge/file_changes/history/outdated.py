@@ -39,8 +39,8 @@ def _outputs(before: FileCode, after: FileCode) -> str:
     concerns_all = changed_modules(before, after) or changed_settings(before, after)
     first = 0 if concerns_all else _first_changed_cell(before, after)
     cells = dict(enumerate(cells_of(after.path), 1))
-    hers = [number for number, keys in keys_by_cell(after.cells).items() if keys and number >= first]
-    shown = [number for number in hers if cells.get(number, {}).get("outputs")]
+    with_user_code = [number for number, keys in keys_by_cell(after.cells).items() if keys and number >= first]
+    shown = [number for number in with_user_code if cells.get(number, {}).get("outputs")]
     if not shown:
         return ""
     counts = ((number, cells[number].get("execution_count")) for number in shown)
@@ -60,7 +60,7 @@ def _saved_models(code: FileCode) -> Iterator[str]:
     """Yield the files that the code saves and that exist, or else the place of a save whose file is not known."""
     sources = {code.path.name: code.cells} | {name: {1: text} for name, text in code.modules.items()}
     for name, cells in sources.items():
-        trees = [(number, node) for number, cell in sort_cells(cells).items() for node in cell.hers]
+        trees = [(number, node) for number, cell in sort_cells(cells).items() for node in cell.user_statements]
         values = _values_of([node for _, tree in trees for node in ast.walk(tree)])
         for call in (node for _, tree in trees for node in ast.walk(tree) if isinstance(node, ast.Call)):
             if not _is_save(call):

@@ -35,7 +35,7 @@ class SortedCell(NamedTuple):
         our_lines: The numbers of the lines that have only statements of ours.
     """
 
-    hers: list[ast.stmt]
+    user_statements: list[ast.stmt]
     our_lines: frozenset[int]
 
 
@@ -50,7 +50,7 @@ class _Sorter:
         self._imported = {"hx", THIS}  # the import may stand in a cell that the user has deleted since
         self._results: set[str] = set()
         self._our_lines: set[int] = set()
-        self._her_lines: set[int] = set()
+        self._user_lines: set[int] = set()
 
     def sort(self, text: str) -> SortedCell:
         try:
@@ -58,32 +58,32 @@ class _Sorter:
         except (SyntaxError, ValueError, RecursionError):
             return SortedCell([ast.Expr(ast.Constant(text.strip()), lineno=1, col_offset=0)], frozenset())
         self._our_lines = set()
-        self._her_lines = set()
-        hers = self._keep_hers(statements)
-        return SortedCell(hers, frozenset(self._our_lines - self._her_lines))
+        self._user_lines = set()
+        user_statements = self._keep_user_statements(statements)
+        return SortedCell(user_statements, frozenset(self._our_lines - self._user_lines))
 
-    def _keep_hers(self, statements: Iterable[ast.stmt]) -> list[ast.stmt]:
-        hers = []
+    def _keep_user_statements(self, statements: Iterable[ast.stmt]) -> list[ast.stmt]:
+        user_statements = []
         for node in statements:
             if isinstance(node, ast.Expr) and string_of(node.value) is not None:
                 continue
             if self._strip(node):
                 self._our_lines.update(_lines(node))
             else:
-                hers.append(node)
-        return hers
+                user_statements.append(node)
+        return user_statements
 
     def _strip(self, node: ast.stmt) -> bool:
         """Take what is ours out of a statement. Return whether nothing is left."""
         is_main = isinstance(node, ast.FunctionDef) and node.name == "main"
         if isinstance(node, ast.If | ast.FunctionDef) and (is_main or has_no_effect(node)):
-            node.body = self._keep_hers(node.body)
+            node.body = self._keep_user_statements(node.body)
             return not (node.body or is_main)
         is_ours = self._strip_import(node) if isinstance(node, ast.Import | ast.ImportFrom) else self._is_ours(node)
         if not is_ours:
             self._imported -= bound_by(node)
             self._results -= bound_by(node)
-            self._her_lines.update(_lines(node))
+            self._user_lines.update(_lines(node))
         return is_ours
 
     def _strip_import(self, node: ast.Import | ast.ImportFrom) -> bool:

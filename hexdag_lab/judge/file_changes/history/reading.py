@@ -52,8 +52,10 @@ def _roots_of(path: Path) -> list[Path]:
     while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
         roots.append(roots[-1].parent)
     entries = (Path(entry).resolve() for entry in sys.path[1:] if entry)  # the first is that of our own program
-    hers = (entry for entry in entries if not is_library_file(f"{entry}/") and not any(entry.glob("*.dist-info")))
-    return [*roots, *hers]
+    project_folders = (
+        entry for entry in entries if not is_library_file(f"{entry}/") and not any(entry.glob("*.dist-info"))
+    )
+    return [*roots, *project_folders]
 
 
 def _nodes_of(texts: Iterable[str]) -> Iterator[ast.AST]:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from hexdag_lab.core.dag.code.syntax import lines_of
 
 from .code import is_prose, is_same_text, keys_by_cell
-from .diffs import CellPair, cells_of_hers, pair_cells
+from .diffs import CellPair, pair_cells, user_cells_of
 from .own_calls import sort_cells
 
 _CELL_MARKER = re.compile(r"\s*#\s*%%")  #: in a script that jupytext or an editor shows as a notebook
@@ -84,7 +84,7 @@ def splice_cells(present: Mapping[int, str], wanted: Mapping[int, str]) -> list[
     cells = list(splicer.cells())
     # A cell without user code stays below the cell that is above it now.
     listed = {cell.position for cell in cells}
-    for position in sorted(present.keys() - listed - splicer.hers.keys()):
+    for position in sorted(present.keys() - listed - splicer.user_cells.keys()):
         in_place = [(index, cell.position) for index, cell in enumerate(cells) if not cell.is_moved]
         below = (index for index, other in in_place if other is not None and other > position)
         cells.insert(next(below, len(cells)), RestoredCell(position, present[position]))
@@ -99,9 +99,9 @@ class _CellSplicer:
         self._wanted_keys = keys_by_cell(wanted)
         self._sorted = sort_cells(present)
         self._wanted_sorted = sort_cells(wanted)
-        self.hers = cells_of_hers(present)
-        self._wanted = cells_of_hers(wanted)
-        self._pairs = pair_cells(self.hers, self._wanted)
+        self.user_cells = user_cells_of(present)
+        self._wanted = user_cells_of(wanted)
+        self._pairs = pair_cells(self.user_cells, self._wanted)
         removed = [now for now, then in self._pairs if now and not then and self._keys[now]]
         self._moved: dict[int, int] = {}  # by wanted position, the present one
         for then in (then for now, then in self._pairs if then and not now):
@@ -114,7 +114,7 @@ class _CellSplicer:
         for _, group in groupby(self._pairs, key=self._is_unchanged):
             pairs = list(group)
             if self._has_same_code(pairs):  # also if the user has split or joined them
-                yield from (RestoredCell(now, self.hers[now]) for now, _ in pairs if now)
+                yield from (RestoredCell(now, self.user_cells[now]) for now, _ in pairs if now)
             else:
                 yield from (cell for now, then in pairs if (cell := self._restore(now, then)) is not None)
 
@@ -127,13 +127,13 @@ class _CellSplicer:
 
     def _restore(self, now: int | None, then: int | None) -> RestoredCell | None:
         if then in self._moved:
-            return RestoredCell(self._moved[then], self.hers[self._moved[then]], is_moved=True)
+            return RestoredCell(self._moved[then], self.user_cells[self._moved[then]], is_moved=True)
         if now in self._moved.values():
             return None
         has_code = bool(now and self._keys[now]) or bool(then and self._wanted_keys[then])
         if not has_code:  # only comments
-            return None if now is None else RestoredCell(now, self.hers[now])
+            return None if now is None else RestoredCell(now, self.user_cells[now])
         ours = self._sorted[now].our_lines if now else ()
         old_ours = self._wanted_sorted[then].our_lines if then else ()
-        text = _splice(self.hers.get(now or 0, ""), self._wanted.get(then or 0, ""), ours, old_ours)
+        text = _splice(self.user_cells.get(now or 0, ""), self._wanted.get(then or 0, ""), ours, old_ours)
         return RestoredCell(now, text) if then or ours else None

@@ -97,7 +97,7 @@ def _edits_of_settings(old: str, new: str) -> Iterator[str]:
 
 
 def _statements(cells: Mapping[int, str]) -> list[ast.stmt]:
-    return [statement for cell in sort_cells(cells).values() for statement in cell.hers]
+    return [statement for cell in sort_cells(cells).values() for statement in cell.user_statements]
 
 
 def _changes(old: Sequence[ast.stmt], new: Sequence[ast.stmt]) -> Iterator[_Change]:

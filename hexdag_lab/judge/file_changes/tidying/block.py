@@ -268,8 +268,8 @@ class ModelBlock:
                 break
             is_close = below.node.lineno == (anchor.node.end_lineno or 0) + 1
             is_rule = below.is_print and is_close and not re.search("[A-Za-z]", below.code.removeprefix("print"))
-            is_about_hers = below.is_plot or _REPORTS.search(below.code) or (below.role == "own" and below.is_print)
-            if not (is_about_hers or is_rule) or SAVES.search(below.code):
+            is_about_original = below.is_plot or _REPORTS.search(below.code) or (below.role == "own" and below.is_print)
+            if not (is_about_original or is_rule) or SAVES.search(below.code):
                 break
             anchor = below
         return anchor

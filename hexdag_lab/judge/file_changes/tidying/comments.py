@@ -30,7 +30,7 @@ class CodeComment(NamedTuple):
 
 
 def rename_comments(
-    model: ReplacedModel, names: dict[str, str], hers: ast.stmt | None
+    model: ReplacedModel, names: dict[str, str], original: ast.stmt | None
 ) -> tuple[PlacedEdits, list[CodeComment]]:
     """Return the edits, and the comments that stay. `names` are renamed; the statement `original` keeps its model."""
     edits: PlacedEdits = []
@@ -38,7 +38,7 @@ def rename_comments(
     for comment in (comment for text in model.code for comment in _comments_in(text)):
         mentions = model.renaming.mentions(comment.value)
         statement = _statement_at(comment) if mentions else None
-        if not mentions or _OLD_CODE.match(comment.value) or (statement is not None and statement is hers):
+        if not mentions or _OLD_CODE.match(comment.value) or (statement is not None and statement is original):
             continue
         models = model.models_near(comment.text, statement) if statement else frozenset()
         is_about_new = model.is_about_new(models)
@@ -59,10 +59,10 @@ def rename_comments(
     return edits, kept
 
 
-def comments_on_arguments(model: ReplacedModel, hers: ast.Call) -> Iterator[CodeComment]:
+def comments_on_arguments(model: ReplacedModel, original: ast.Call) -> Iterator[CodeComment]:
     """Yield the comments at the new model that explain an argument which only the original model had."""
     text, call = model.new.text, model.new.call
-    dropped = {keyword.arg for keyword in hers.keywords} - {keyword.arg for keyword in call.keywords}
+    dropped = {keyword.arg for keyword in original.keywords} - {keyword.arg for keyword in call.keywords}
     for comment in comments_at(text, call):
         if not dropped.isdisjoint(re.findall(r"\w+_\w+|\w+(?==)", comment.value)):
             yield comment

@@ -155,7 +155,7 @@ def fills_fixed_plots(statement: ast.stmt) -> bool:
 
 
 def add_entry(
-    model: ReplacedModel, compared: EntryList, hers: ModelSite, her_list: EntryList, edits: PlacedEdits
+    model: ReplacedModel, compared: EntryList, original: ModelSite, old_list: EntryList, edits: PlacedEdits
 ) -> PlacedEdits | None:
     """Return the `edits` of the other passes with the entry moved; None if some list may not change."""
     parallel = list(_parallel_lists(model, compared, edits))
@@ -168,12 +168,12 @@ def add_entry(
     ]
     moved = [*edits, *shifted]
     if model.new.call in ast.walk(compared.entries[compared.position][-1]):
-        moved = _move(compared, her_list.written, moved)
+        moved = _move(compared, old_list.written, moved)
     else:
         definition = EntryList(model.new.text, [(model.new.text.statement_of(model.new.call),)], 0)
         if not _edits_within(definition, moved):  # its name says nothing of its kind, and both need one
             return None
-        moved = _move(definition, hers.text.source(hers.text.statement_of(hers.call)), moved)
+        moved = _move(definition, original.text.source(original.text.statement_of(original.call)), moved)
         moved = _move(compared, compared.written, moved)
     for other in parallel:
         if not any(_is_inside(other, outer) for outer in (compared, *parallel)):
@@ -223,14 +223,14 @@ def _edits_within(entry_list: EntryList, edits: PlacedEdits) -> PlacedEdits:
     return [(text, edit) for text, edit in edits if text is entry_list.text and start <= edit.start < end]
 
 
-def _move(entry_list: EntryList, hers: str, edits: PlacedEdits) -> PlacedEdits:
+def _move(entry_list: EntryList, original: str, edits: PlacedEdits) -> PlacedEdits:
     start, end = entry_list.span_of(entry_list.position)
     inside = _edits_within(entry_list, edits)
     new = edited(entry_list.written, {TextEdit(edit.start - start, edit.end - start, edit.text) for _, edit in inside})
     others = [edit for edit in edits if edit not in inside]
     return [
         *others,
-        (entry_list.text, TextEdit(start, end, hers)),
+        (entry_list.text, TextEdit(start, end, original)),
         *((entry_list.text, edit) for edit in _append_entry(entry_list, new)),
     ]
 

@@ -203,7 +203,7 @@ class ModelFlow:
             for node in text.nodes:
                 if isinstance(node, ast.Attribute) and node.attr in attributes:
                     variable = attributes[node.attr]
-                    if self._is_her_object(node.value):
+                    if self._is_user_object(node.value):
                         self.variable_of[node] = variable
                         variable.uses.append((text, node))
                     else:  # it may be a column, or the user's object under a name that we cannot follow
@@ -212,17 +212,17 @@ class ModelFlow:
                     for name in _bound_in(node.body) & attributes.keys():
                         attributes[name].is_fixed = True
 
-    def _is_her_object(self, node: ast.AST) -> bool:
+    def _is_user_object(self, node: ast.AST) -> bool:
         match node:
             case ast.Name("self"):
                 return True
             case ast.Name() if node in self.variable_of:
                 values = self.variable_of[node].values
                 return bool(values) and all(
-                    isinstance(value, ast.Call) and self._is_her_object(value) for value in values
+                    isinstance(value, ast.Call) and self._is_user_object(value) for value in values
                 )
             case ast.Call(ast.Attribute(ast.Call() as owner, "fit")):
-                return self._is_her_object(owner)
+                return self._is_user_object(owner)
             case ast.Call(function):
                 values = self.variable_of[function].values if function in self.variable_of else []
                 return any(isinstance(value, ast.ClassDef) for value in values or self._in_modules(called_name(node)))

@@ -34,13 +34,13 @@ def searches_in(code: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, ast.Ca
         yield from ((text, call) for call in calls if called_name(call).endswith("SearchCV"))
 
 
-def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_hers: bool) -> PlacedEdits:
+def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_user_model: bool) -> PlacedEdits:
     """Return the edits that replace an empty grid; none if there is none, or we know nothing to search."""
-    hers = list(searches_in(before))
+    originals = list(searches_in(before))
     searches = list(searches_in(model.code))
-    if len(hers) != len(searches):
+    if len(originals) != len(searches):
         return []
-    for (old_text, old), (text, search) in zip(hers, searches, strict=True):
+    for (old_text, old), (text, search) in zip(originals, searches, strict=True):
         grid = _grid_of(search)
         old_grid = _grid_of(old)
         if grid is None or old_grid is None or ast.unparse(grid) != "{}" or ast.unparse(old_grid) == "{}":
@@ -49,7 +49,7 @@ def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_hers:
             continue
         inline = [(text, TextEdit(*span(text.text, grid), _write_grid(item, old_text, old_grid)))]
         unused = (other for other in model.flow.variables if other.name == ast.unparse(old_grid) and not other.is_read)
-        variable = None if keeps_hers else next(unused, None)
+        variable = None if keeps_user_model else next(unused, None)
         if variable is not None and len(variable.values) == 1 and isinstance(value := variable.values[0], ast.Dict):
             home = variable.uses[0][0]
             edits = [
@@ -95,11 +95,11 @@ def _prefix(model: ReplacedModel) -> str | None:
     return None
 
 
-def _write_grid(item: str, text: ParsedCode, hers: ast.expr) -> str:
+def _write_grid(item: str, text: ParsedCode, original: ast.expr) -> str:
     """Return the grid with the quotation marks of the original, and on as many lines."""
-    if "'" in text.source(hers):
+    if "'" in text.source(original):
         item = item.replace('"', "'")
-    if isinstance(hers, ast.Dict) and hers.values and hers.values[0].lineno > hers.lineno:
-        inner, outer = (margin_at(text.text, span(text.text, node)[0]) for node in (hers.values[0], hers))
+    if isinstance(original, ast.Dict) and original.values and original.values[0].lineno > original.lineno:
+        inner, outer = (margin_at(text.text, span(text.text, node)[0]) for node in (original.values[0], original))
         return f"{{\n{inner}{item},\n{outer}}}"
     return f"{{{item}}}"

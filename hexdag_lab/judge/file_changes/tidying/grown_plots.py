@@ -36,11 +36,11 @@ def grown_plots(before: Sequence[ParsedCode], after: Sequence[ParsedCode]) -> It
     grown: dict[str, str] = {}
     for text in after:
         for statement in text.statements:
-            is_hers = ast.dump(statement) in known
-            if is_hers and (variable := _drawn_by(statement, grown)):
+            is_original = ast.dump(statement) in known
+            if is_original and (variable := _drawn_by(statement, grown)):
                 yield GrownPlot(text.key, statement.lineno, variable)
             _follow(statement, grown)
-            if not is_hers:
+            if not is_original:
                 grown |= {name: name for name in _extended_by(statement, old)}
 
 

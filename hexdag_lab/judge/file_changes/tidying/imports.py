@@ -244,7 +244,7 @@ def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[T
 def _had_no_gap(text: ParsedCode, offset: int, old: ParsedCode) -> bool:
     """Whether the user's code went on without a blank line where an agent has put an import."""
     starts = accumulate((len(piece.text) for piece in text.pieces), initial=0)
-    for start, hers in zip(starts, old.pieces, strict=False):
+    for start, original in zip(starts, old.pieces, strict=False):
         if start == offset:
-            return not hers.text.startswith("\n")
+            return not original.text.startswith("\n")
     return re.search(re.escape(text.text[:offset][-_CONTEXT_LENGTH:]) + r"[^\n]", old.text) is not None

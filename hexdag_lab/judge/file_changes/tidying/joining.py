@@ -44,7 +44,7 @@ class JoinedCode(NamedTuple):
 
 
 class _CopiedStatement(NamedTuple):
-    hers: BlockStatement
+    original: BlockStatement
     above: str  #: blank lines and comments
     code: str
 
@@ -57,7 +57,7 @@ def numbered_statements(text: ParsedCode) -> list[ast.stmt]:
 
 def join_model(
     model: ReplacedModel,
-    hers: ModelSite,
+    original: ModelSite,
     before: Sequence[ParsedCode],
     variables: RenamedVariables,
     wording: PlacedEdits,
@@ -74,7 +74,7 @@ def join_model(
         last: The last cell or block that leads to the score.
     """
     try:
-        return _BlockWriter(model, ModelBlock(model, last), variables, wording).write(hers, before)
+        return _BlockWriter(model, ModelBlock(model, last), variables, wording).write(original, before)
     except CannotJoin:
         return None
 
@@ -149,7 +149,7 @@ class _BlockWriter:
     def _has_label(self, text: ParsedCode, start: int, end: int) -> bool:
         return any(owner is text and start <= edit.start < end for owner, edit in self._wording)
 
-    def _names_hers(self, text: str) -> bool:
+    def _names_original(self, text: str) -> bool:
         return any(mention.is_certain for mention in self._model.renaming.mentions(text))
 
     def _relabel(self, label: str) -> str:
@@ -160,16 +160,16 @@ class _BlockWriter:
         start, end = _lines_span(statement)
         stop = span(text.text, statement.node)[1]
         code = self._reword(text, start, stop, *self._printing(statement))
-        if self._names_hers(re.sub(r"#.*", "", code)):
+        if self._names_original(re.sub(r"#.*", "", code)):
             raise CannotJoin
         remark = self._reword(text, stop, end).rstrip()
-        has_news = re.search(r"\d", remark) or self._names_hers(remark)  # such as the score that the original model got
+        has_news = re.search(r"\d", remark) or self._names_original(remark)  # such as the old score
         above = ""
         for first, last in _lines_above(statement):
             line = self._reword(text, first, last)
             if not line.strip():
                 above += line * (bool(above) or not is_first)
-            elif re.search(r"\d|\w ?=|\w\(", line) or self._names_hers(line):  # a numbered step, or old code
+            elif re.search(r"\d|\w ?=|\w\(", line) or self._names_original(line):  # a numbered step, or old code
                 continue
             elif not is_first or self._has_label(text, first, last):
                 above += line
@@ -181,8 +181,8 @@ class _BlockWriter:
             return []
         node = statement.node
         assert isinstance(node, ast.Expr)
-        is_hers = isinstance(node.value, ast.Call) and self._model.flow.function_of(node.value)
-        if is_hers or len(statement.text.pieces) > 1:  # the user's function prints, and a script shows nothing
+        is_user_function = isinstance(node.value, ast.Call) and self._model.flow.function_of(node.value)
+        if is_user_function or len(statement.text.pieces) > 1:  # the user's function prints, and a script shows nothing
             return []
         start, end = span(statement.text.text, node)
         return [TextEdit(start, start, "print("), TextEdit(end, end, ")")]
@@ -193,24 +193,24 @@ class _BlockWriter:
         label = self._model.renaming.new.label
         margin = margin_at(first.code, 0)
         prints = [copy for copy in copies if copy.code.lstrip().startswith("print(")]
-        if prints and not any(self._has_label(copy.hers.text, *_lines_span(copy.hers)) for copy in copies):
+        if prints and not any(self._has_label(copy.original.text, *_lines_span(copy.original)) for copy in copies):
             # The output would have two sets of numbers, and nothing to tell them apart.
             mark = "'" if "'" in prints[0].code and '"' not in prints[0].code else '"'
             heading = prints[0]._replace(code=f"{margin}print({mark}{label}{mark})")
             index = copies.index(prints[0])
             copies[index : index + 1] = [heading, prints[0]._replace(above="")]
-        is_block = len(run.statements) > 2 and self._model.new.call in ast.walk(first.hers.node)
+        is_block = len(run.statements) > 2 and self._model.new.call in ast.walk(first.original.node)
         if is_block and not copies[0].above:
             copies[0] = copies[0]._replace(above=f"{margin}# {label}\n")
         return copies
 
     # -- the whole
 
-    def write(self, hers: ModelSite, before: Sequence[ParsedCode]) -> JoinedCode:
+    def write(self, original: ModelSite, before: Sequence[ParsedCode]) -> JoinedCode:
         """Return the code with the original model, the copies and the further entries."""
         edits = [
-            self._restore(hers),
-            *self._restore_searches(hers, before),
+            self._restore(original),
+            *self._restore_searches(original, before),
             *self._of_followers(),
             *self._of_tables(),
         ]
@@ -233,23 +233,25 @@ class _BlockWriter:
             raise CannotJoin
         return JoinedCode(code, self._names, list(self._twins(insertions, edits, code)))
 
-    def _restore(self, hers: ModelSite) -> tuple[ParsedCode, TextEdit]:
+    def _restore(self, original: ModelSite) -> tuple[ParsedCode, TextEdit]:
         text, call = self._model.new.text, self._model.new.call
         new = text.statement_of(call)
-        old = hers.text.statement_of(hers.call)
+        old = original.text.statement_of(original.call)
         added = {name.id for name in name_nodes(new)} - {name.id for name in name_nodes(old, call)}
         if added <= _STEPS_OF_TUNER:
-            return text, TextEdit(*span(text.text, new), hers.text.source(old))
+            return text, TextEdit(*span(text.text, new), original.text.source(old))
         # The original model needs the steps for the new columns too.
-        return text, TextEdit(*span(text.text, call), hers.text.source(hers.call))
+        return text, TextEdit(*span(text.text, call), original.text.source(original.call))
 
-    def _restore_searches(self, hers: ModelSite, before: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, TextEdit]]:
+    def _restore_searches(
+        self, original: ModelSite, before: Sequence[ParsedCode]
+    ) -> Iterator[tuple[ParsedCode, TextEdit]]:
         """The tuner may have taken away the user's search, or its grid."""
         flow = ModelFlow(before)
         repeated = [statement for run in self._block.runs for statement in run.statements]
         for text, search in searches_in(before):
             old = text.statement_of(search)
-            if hers.call not in flow.models_of(search) or hers.call in ast.walk(old):
+            if original.call not in flow.models_of(search) or original.call in ast.walk(old):
                 continue
             target = ast.unparse(old).partition(" = ")[0]
             new = [statement for statement in repeated if statement.code.partition(" = ")[0] == target]
@@ -275,7 +277,7 @@ class _BlockWriter:
                 relabelled = _LABEL.sub(lambda match: self._relabel(match[0]), new)
                 is_labelled = relabelled != new
                 new = relabelled
-            if self._names_hers(new) or (entry.needs_label and not is_labelled):
+            if self._names_original(new) or (entry.needs_label and not is_labelled):
                 raise CannotJoin
             yield entry.text, entry.twin(new)
 
@@ -301,10 +303,10 @@ class _BlockWriter:
             offset = new_offset(anchor.text, _end_of(anchor))
             for copy in reversed(copies):
                 offset -= len(copy.code)
-                hers = copy.hers.text
+                original = copy.original.text
                 # The user's line begins after the line break, whatever is put in at its start.
-                start = new_offset(hers, _lines_span(copy.hers)[0] - 1) + 1
-                yield place(hers, start), place(anchor.text, offset)
+                start = new_offset(original, _lines_span(copy.original)[0] - 1) + 1
+                yield place(original, start), place(anchor.text, offset)
                 offset -= len(copy.above) + 1
 
 

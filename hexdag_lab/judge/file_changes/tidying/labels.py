@@ -275,7 +275,7 @@ def _rename_key(
         places = use.text.find(use.node, rf"(?<!\w)(?<=['\"]){re.escape(key)}(?=['\"]|__)")
         if not isinstance(use.node, ast.Constant):
             places = use.text.find(use.node, rf"(?<![\w'\"]){re.escape(key)}(?=__|$)")
-        if not places or not _is_her_own(model, use):
+        if not places or not _is_internal(model, use):
             result.kept.append(use)
             return
         edits += [(use.text, TextEdit(start, end, new)) for start, end in places]
@@ -307,7 +307,7 @@ def _models_asked(model: ReplacedModel, use: CodeString) -> ModelSet:
     return models if len(models) == 1 else frozenset()
 
 
-def _is_her_own(model: ReplacedModel, use: CodeString) -> bool:
+def _is_internal(model: ReplacedModel, use: CodeString) -> bool:
     """Whether nothing outside the code has to match it, such as a file's name or a key of the settings."""
     text = use.text
     if _PATH.search(use.value):

@@ -46,10 +46,12 @@ def find_replacement(
         old_names, new_names = ([site.class_name for site in sites] for sites in (old, new))
         steps = SequenceMatcher(None, old_names, new_names, autojunk=False).get_opcodes()
         pairs = [(old[end - 1], new[new_end - 1]) for tag, _, end, _, new_end in steps if tag == "replace"]
-    return next(((hers, other) for hers, other in reversed(pairs) if hers.class_name != other.class_name), None)
+    return next(
+        ((original, other) for original, other in reversed(pairs) if original.class_name != other.class_name), None
+    )
 
 
-def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[ParsedCode]) -> ModelKind:
+def _with_plain_label(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[ParsedCode]) -> ModelKind:
     """A label needs "Hist" only to tell the new model from another gradient boosting in the file."""
     classic = kind_of("GradientBoosting")
     assert classic is not None
@@ -71,7 +73,7 @@ class ReplacedModel:
         assert kind is not None
         self.flow = ModelFlow(code, VECTORIZERS if kind in VECTORIZERS else KINDS)
         old = tuple(other for other in map(kind_of, classes) if other not in (None, kind) and other is not None)
-        self.renaming = Renaming(old, _as_she_would_say(kind, old, code), new.class_name)
+        self.renaming = Renaming(old, _with_plain_label(kind, old, code), new.class_name)
         calls = (call for text in code for call in self.flow.classes.calls(text.nodes))
         #: the file's other models of the old kind, which have a right to its name
         self.namesakes = frozenset(call for call in calls if self.flow.classes.kind_of(call) in old)

@@ -41,10 +41,10 @@ def quoted_settings(before: Sequence[ParsedCode], code: Sequence[ParsedCode]) ->
     new = sites_in(code, ALL_KINDS)
     if len(old) != len(new):
         return
-    for hers, site in zip(old, new, strict=True):
-        if hers.class_name != site.class_name:
+    for original, site in zip(old, new, strict=True):
+        if original.class_name != site.class_name:
             continue
-        values = {keyword.arg: keyword.value for keyword in hers.call.keywords}
+        values = {keyword.arg: keyword.value for keyword in original.call.keywords}
         is_alone = [other.class_name for other in new].count(site.class_name) == 1
         for keyword in site.call.keywords:
             value = values.get(keyword.arg)

@@ -84,7 +84,7 @@ def _entries_in(
         raise CannotJoin
     if isinstance(node, ast.JoinedStr) and statement.is_print:  # the user's sentence stays true
         return
-    if isinstance(node, ast.If) and _is_branch_of_hers(block, node):
+    if isinstance(node, ast.If) and _is_branch_of_original(block, node):
         yield TableEntry(text, node, span(text.text, node)[0], span(text.text, node.body[-1])[1])
         return
     for part in ast.iter_child_nodes(node):
@@ -98,7 +98,7 @@ def _entries_in(
         yield _entry(text, node, part)
 
 
-def _is_branch_of_hers(block: ModelBlock, node: ast.If) -> bool:
+def _is_branch_of_original(block: ModelBlock, node: ast.If) -> bool:
     """As in `elif lowest == mae_lasso:`."""
     match node.test:
         case ast.Compare(ops=[ast.Eq()]) if block.is_own(node.test):

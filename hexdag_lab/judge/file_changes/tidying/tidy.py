@@ -70,39 +70,41 @@ def tidy(
         findings += _findings(plan, list(stale.stale_settings(left)), code, before, "")
         findings_if_undone += _findings(plan, list(stale.stale_settings(quotes)), code, before, "")
     if pair := find_replacement(before, tidied, VECTORIZERS):
-        hers, site = pair
+        original, site = pair
         if (is_built_in and find_replacement(between, code, VECTORIZERS)) or site.class_name == earlier.vectorizer:
             result = result._replace(vectorizer=site.class_name)
-        vectorizer = ReplacedModel(tidied, site, [hers.class_name], whole)
-        renamed = _rename(plan, vectorizer, hers, before, result, last, is_allowed=bool(result.vectorizer))
+        vectorizer = ReplacedModel(tidied, site, [original.class_name], whole)
+        renamed = _rename(plan, vectorizer, original, before, result, last, is_allowed=bool(result.vectorizer))
         tidied, result = renamed.code, renamed.tidying
-        findings += _findings(plan, renamed.spots, code, before, hers.class_name)
-        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+        findings += _findings(plan, renamed.spots, code, before, original.class_name)
+        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, original.class_name)
     if pair := find_replacement(before, tidied):
-        hers, site = pair
+        original, site = pair
         step = find_replacement(between, code) if is_built_in else None
-        replaced = {hers.class_name, *earlier.replaced}
+        replaced = {original.class_name, *earlier.replaced}
         if step is not None and not earlier.model:  # another agent may have named its own model
             replaced.add(step[0].class_name)
         if step is not None or site.class_name == earlier.model:
             result = result._replace(model=site.class_name, replaced=tuple(sorted(replaced)))
         model = ReplacedModel(tidied, site, sorted(replaced), whole)
-        if result.model and (grid := fill_grid(model, before, keeps_hers=bool(rivals_of(model)))):
+        if result.model and (grid := fill_grid(model, before, keeps_user_model=bool(rivals_of(model)))):
             searches = list(stale.pointless_searches(model, before))
-            findings_if_undone += _findings(plan, searches, code, before, hers.class_name)
+            findings_if_undone += _findings(plan, searches, code, before, original.class_name)
             model = model.after(grid)
-        renamed = _rename(plan, model, hers, before, result, last, is_allowed=bool(result.model))
+        renamed = _rename(plan, model, original, before, result, last, is_allowed=bool(result.model))
         tidied, result = renamed.code, renamed.tidying
         twins = list(renamed.twins)
-        findings += _findings(plan, renamed.spots, code, before, hers.class_name)
-        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+        findings += _findings(plan, renamed.spots, code, before, original.class_name)
+        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, original.class_name)
     result = result._replace(findings=_as_json(findings))
     if result.model or result.imports:
         kept = set(whole.shared_names)
         if not (result.model or is_built_in):  # what another agent leaves unused is its own business
             kept |= {line.split()[-1] for _, line in imports_in(before)}
         tidied = tidy_imports(tidied, before, result.imports, kept, last)
-    result = result._replace(repeated=tuple(_lines(tidied, hers) + _lines(tidied, copy) for hers, copy in twins))
+    result = result._replace(
+        repeated=tuple(_lines(tidied, original) + _lines(tidied, copy) for original, copy in twins)
+    )
     edits = dict(_changed_pieces(code, tidied))
     result = result._replace(edits=edits, findings_if_undone=_as_json(findings_if_undone) if edits else "")
     return result.undo() if earlier.is_undone and edits else result
@@ -117,7 +119,7 @@ def loses_member(plan: FilePlan, old: RegionTexts, new: RegionTexts) -> bool:
         before, code = (read_code(plan.file, whole, regions, old) for regions in (old, new))
         pair = find_replacement(before, code)
         if pair is not None and rivals_of(ReplacedModel(code, pair[1], [pair[0].class_name], whole)):
-            return not tidy(plan, old, old, new, Tidying(), is_built_in=True).keeps_hers
+            return not tidy(plan, old, old, new, Tidying(), is_built_in=True).keeps_user_model
     return False
 
 
@@ -153,7 +155,7 @@ class _RenamedCode(NamedTuple):
 def _rename(
     plan: FilePlan,
     model: ReplacedModel,
-    hers: ModelSite,
+    original: ModelSite,
     before: Sequence[ParsedCode],
     result: Tidying,
     last: int,
@@ -162,8 +164,8 @@ def _rename(
 ) -> _RenamedCode:
     columns = [column.name for column in plan.columns]
     compared = compared_in(model.flow, model.new) if is_allowed else None
-    her_list = compared_in(ModelFlow(before, model.flow.classes.kinds), hers) if compared else None
-    entry = (compared.label or label_in_parallel(model, compared)) if compared and her_list else ""
+    old_list = compared_in(ModelFlow(before, model.flow.classes.kinds), original) if compared else None
+    entry = (compared.label or label_in_parallel(model, compared)) if compared and old_list else ""
     variables = rename_variables(model, frozen=[plan.metric])
     labels = rename_labels(model, columns, entry or None)
     comment_edits, comments = rename_comments(model, variables.names, compared.statement if compared else None)
@@ -171,21 +173,23 @@ def _rename(
     spots = [*stale.stale_prose(model), *stale.stale_attributes(model)]
     spots += stale.stale_code(variables.kept, (), comments)
     # If the original model stays in the comparison, a search for it and a string that names it are still true.
-    explanations = comments_on_arguments(model, hers.call)
-    without_hers = [*stale.stale_code((), labels.kept, explanations), *stale.pointless_searches(model, before)]
-    untidied = [*spots, *stale.stale_edits(edits), *without_hers]
+    explanations = comments_on_arguments(model, original.call)
+    without_original = [*stale.stale_code((), labels.kept, explanations), *stale.pointless_searches(model, before)]
+    untidied = [*spots, *stale.stale_edits(edits), *without_original]
     if not is_allowed:  # nothing of another agent's is rewritten
         return _RenamedCode(list(model.code), result, untidied, untidied)
     result = result._replace(names={**result.names, **variables.names}, keys={**result.keys, **labels.keys})
     has_own_label = not entry or entry in labels.keys
-    if compared and her_list and has_own_label and (moved := add_entry(model, compared, hers, her_list, edits)):
+    if compared and old_list and has_own_label and (moved := add_entry(model, compared, original, old_list, edits)):
         result = result._replace(moved=(compared.position, len(compared.entries)))
         return _RenamedCode(apply_edits(model.code, moved), result, spots, untidied)
     is_compared = model.flow.classes.kinds is not VECTORIZERS and rivals_of(model)
-    if is_compared and (joined := join_model(model, hers, before, variables, [*labels.edits, *comment_edits], last)):
+    if is_compared and (
+        joined := join_model(model, original, before, variables, [*labels.edits, *comment_edits], last)
+    ):
         result = result._replace(names={**result.names, **joined.names})
         return _RenamedCode(joined.code, result, list(stale.stale_verdicts(model)), untidied, joined.twins)
-    return _RenamedCode(apply_edits(model.code, edits), result, [*spots, *without_hers], untidied)
+    return _RenamedCode(apply_edits(model.code, edits), result, [*spots, *without_original], untidied)
 
 
 def _place_before(

@@ -41,8 +41,8 @@ def read_whole_file(path: Path, cells: Mapping[int, str], modules: Mapping[str, 
         pairs = zip(lines_of(script), lines_of(masked[1]), strict=False)
         secret = [number for number, (line, shown) in enumerate(pairs, 1) if line != shown]
     names, keys = _shared_words(path, cells, modules)
-    hers = set(re.findall(r"\w+", " ".join([*masked.values(), *map(masked_code, modules.values())])))
-    shared_names = tuple(sorted({*_of_models(names), *(names & hers)}))
+    own_words = set(re.findall(r"\w+", " ".join([*masked.values(), *map(masked_code, modules.values())])))
+    shared_names = tuple(sorted({*_of_models(names), *(names & own_words)}))
     return WholeFile(tuple(masked.items()), tuple(secret), is_limited, tuple(prose), shared_names, _of_models(keys))
 
 
@@ -58,7 +58,7 @@ def _shared_words(path: Path, cells: Mapping[int, str], modules: Mapping[str, st
     imports = re.compile(rf"(?m)^\s*(from|import|%run|%load)\b.*\b({stems})\b|import_module\(.*\b({stems})\b")
     saved = set(_SAVED_FILE.findall("\n".join([*cells.values(), *modules.values()])))
     own = {path.resolve(), *((path.parent / name).resolve() for name in modules)}
-    users = _below_her_call(path, cells)
+    users = _below_improve_call(path, cells)
     loaders = []
     for other in islice(_project_files(path), MAX_FILES):
         code = "" if other.resolve() in own else "\n".join(_code_of(other).values())
@@ -71,7 +71,7 @@ def _shared_words(path: Path, cells: Mapping[int, str], modules: Mapping[str, st
     return names, keys
 
 
-def _below_her_call(path: Path, cells: Mapping[int, str]) -> list[str]:
+def _below_improve_call(path: Path, cells: Mapping[int, str]) -> list[str]:
     """The code below the call of `hx.improve` has not run, so no check would cover an edit of it."""
     saved = _code_of(path)
     if is_notebook(path.name):

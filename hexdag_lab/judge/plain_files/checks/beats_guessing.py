@@ -14,7 +14,7 @@ from hexdag_lab.judge.plain_files.facts.main_score import MeasuredScore, measure
 from hexdag_lab.judge.plain_files.facts.scoring import Scoring, class_indicators, needs_probabilities
 from hexdag_lab.judge.plain_files.facts.uncertainty import fold_values, noise_against
 from hexdag_lab.judge.plain_files.rows.labels import Array, are_equal, as_array, codes_of
-from hexdag_lab.judge.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.judge.plain_files.running.first_run.same_score import are_close
 from hexdag_lab.judge.plain_files.running.tracing.outputs import follows_from, is_output
 
 CHECK = "beats_guessing"
@@ -45,12 +45,14 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         yield not_run(CHECK, text, "add a metric of scikit-learn")
         return
     text = f"Always guessing {_name_guess(scoring)} scores {rounded_as_printed(guessed)}"
-    hers = rounded_as_printed(measured.value)
+    user_score = rounded_as_printed(measured.value)
     lead = scoring.gain(guessed, measured.value)
     if lead > 0 and not _may_be_chance(measured, scoring, lead):
-        yield passed(CHECK, f"{text}, and your {hers} is better")
+        yield passed(CHECK, f"{text}, and your {user_score} is better")
         return
-    text += f", so your {hers} may be better just by chance" if lead > 0 else f", and your {hers} is no better"
+    text += (
+        f", so your {user_score} may be better just by chance" if lead > 0 else f", and your {user_score} is no better"
+    )
     # The run does not show which it is: a network may just have got stuck.
     advice = "check that the training has worked, and that the features tell something about the label"
     if scoring.has_classes and not needs_probabilities(scoring.call):
@@ -74,9 +76,9 @@ def _is_spoiled_by_swap(evaluation: SeenEvaluation, scoring: Scoring) -> bool:
     """Most metrics mean nothing for constant labels, which a guess would then be."""
     if evaluation.position == 0 or scoring.call.own is not None:
         return False
-    hers = scoring.value_of(scoring.predictions)
+    user_score = scoring.value_of(scoring.predictions)
     unswapped = scoring.value_of(scoring.labels, scoring.predictions)
-    return hers is not None and unswapped is not None and not are_close(hers, unswapped)
+    return user_score is not None and unswapped is not None and not are_close(user_score, unswapped)
 
 
 def _has_unseen_weights(measured: MeasuredScore, scoring: Scoring) -> bool:

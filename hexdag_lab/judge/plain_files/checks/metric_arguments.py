@@ -29,7 +29,7 @@ from hexdag_lab.judge.plain_files.facts.wrong_values import (
     find_wrong_pairs,
 )
 from hexdag_lab.judge.plain_files.rows.labels import Array, are_alike, are_equal, as_array, codes_of
-from hexdag_lab.judge.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.judge.plain_files.running.first_run.same_score import are_close
 from hexdag_lab.judge.plain_files.running.tracing.data_flow import SeenUse
 
 CHECK = "metric_arguments"

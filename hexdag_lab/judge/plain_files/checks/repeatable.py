@@ -57,7 +57,7 @@ def _is_surely_seeded(main: SeenEvaluation) -> bool:
     return main.score.validation is None or not _parts_that_need_a_seed(main)
 
 
-def her_seed(texts: Iterable[str]) -> int:
+def user_seed(texts: Iterable[str]) -> int:
     """Return the first `random_state` in the cells and modules, or the default. The advice and the fix both use it."""
     for text in texts:
         try:
@@ -74,7 +74,7 @@ def her_seed(texts: Iterable[str]) -> int:
 def _advise_seed(checked: CheckedRun) -> str:
     folder = checked.run.path.parent
     modules = ["".join(linecache.getlines(str(folder / path))) for path in checked.modules]
-    seed = her_seed([*checked.run.file.texts.values(), *modules])
+    seed = user_seed([*checked.run.file.texts.values(), *modules])
     return f"pass random_state={seed}"
 
 
@@ -82,12 +82,12 @@ def _advise_seed(checked: CheckedRun) -> str:
 
 
 def _unseeded_splits(checked: CheckedRun, main: SeenEvaluation, leading: Collection[int]) -> list[Division]:
-    hers = None if main.candidate is None else main.candidate.splitter.moment
+    scored_split = None if main.candidate is None else main.candidate.splitter.moment
     return [
         division
         for division in checked.trace.divisions
         if division.moment.clock < main.score.moment.clock
-        and (division.moment is hers or division.moment.statement in leading)
+        and (division.moment is scored_split or division.moment.statement in leading)
         and _is_unseeded_shuffle(division)
     ]
 

@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 
 from hexdag_lab.core.evidence.file_check import MainScore
 from hexdag_lab.judge.plain_files.rows.labels import as_array
-from hexdag_lab.judge.plain_files.running.first_run.her_number import NEGLIGIBLE, are_close
+from hexdag_lab.judge.plain_files.running.first_run.same_score import NEGLIGIBLE, are_close
 from hexdag_lab.judge.plain_files.running.first_run.shipped_model import label_name, model_name, name_labels
 from hexdag_lab.judge.plain_files.running.splitters.splitter import all_labels
 

@@ -41,11 +41,11 @@ class ModelColumns:
         train = self._sides.train
         table = train.columns.take(self.rows)
         labels_last = sorted(table.columns, key=lambda name: name in train.label_names)
-        hers: dict[bytes, str] = {}
+        names_by_pattern: dict[bytes, str] = {}
         for name in labels_last:
-            hers.setdefault(_pattern(numbers_of(table[name])), name)
+            names_by_pattern.setdefault(_pattern(numbers_of(table[name])), name)
         for key, values in self.values.items():
-            if len(pd.unique(values)) > 1 and (name := hers.get(_pattern(values))):
+            if len(pd.unique(values)) > 1 and (name := names_by_pattern.get(_pattern(values))):
                 self.names.setdefault(key, name)
 
     def describe(self, key: Any) -> str:

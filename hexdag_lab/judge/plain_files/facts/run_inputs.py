@@ -37,10 +37,10 @@ class InputWatch:
         """Return the inputs of a run that has just ended."""
         home = run.path.parent
         files = {module.path: os.path.normpath(Path(home, module.path)) for module in modules.values()}
-        hers = {path: file for path, file in files.items() if run.writer_of(file) is None}
-        texts = {path: "".join(linecache.getlines(file)) for path, file in hers.items()}
+        user_files = {path: file for path, file in files.items() if run.writer_of(file) is None}
+        texts = {path: "".join(linecache.getlines(file)) for path, file in user_files.items()}
         reads = [read for facts in run.facts for read in facts.files.inputs]
-        reads += [(run.copy.original(file), "file") for file in hers.values()]
+        reads += [(run.copy.original(file), "file") for file in user_files.values()]
         code = "\n".join([*run.file.texts.values(), *texts.values()])
         is_complete = not (self._has_connected or _READS_UNSEEN.search(code) or _has_remote_read(run))
         written = frozenset(path for facts in run.facts for path in facts.files.written)

@@ -11,7 +11,7 @@ import numpy as np
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.sandbox import MIN_DIFFERENCES
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers
-from hexdag_lab.judge.plain_files.running.first_run.her_number import are_close
+from hexdag_lab.judge.plain_files.running.first_run.same_score import are_close
 from hexdag_lab.scores.comparison import margin_of_score, noise_of
 from hexdag_lab.scores.limits import limits_of_metric
 from hexdag_lab.scores.score import Score, ordered_score, score

@@ -200,7 +200,7 @@ def _is_unpacked(argument: ast.expr | ast.keyword) -> bool:
     return isinstance(argument, ast.Starred) or (isinstance(argument, ast.keyword) and argument.arg is None)
 
 
-class HerCode:
+class UserCode:
     """The user's file and modules, which are given by their path from the file's folder."""
 
     def __init__(self, file: PlainFile, modules: Mapping[str, str]) -> None:
@@ -242,13 +242,15 @@ class HerCode:
 
     def new_name(self, wanted: str, purpose: object) -> str:
         """Return a name that the code does not have, and that no fix has taken for another purpose."""
-        hers = {word for text in self.texts.values() for word in re.findall(r"(?<![.\w])\w+", ast.unparse(text.tree))}
+        taken = {word for text in self.texts.values() for word in re.findall(r"(?<![.\w])\w+", ast.unparse(text.tree))}
         names = (wanted if number == 1 else f"{wanted}_{number}" for number in count(1))
-        return next(name for name in names if name not in hers and self._new_names.setdefault(name, purpose) == purpose)
+        return next(
+            name for name in names if name not in taken and self._new_names.setdefault(name, purpose) == purpose
+        )
 
 
 class CodeFix(NamedTuple):
     """An automatic fix. `write` gets the calls of a `FixHint`, and yields the edits or raises `CannotFix`."""
 
     title: str
-    write: Callable[[HerCode, Sequence[WrittenCall]], Iterable[SpanEdit]]
+    write: Callable[[UserCode, Sequence[WrittenCall]], Iterable[SpanEdit]]

@@ -11,7 +11,7 @@ from hexdag_lab.judge.plain_files.facts.result import FixHint
 from hexdag_lab.judge.plain_files.source.cells import PlainFile
 
 from . import FIXES
-from .code import CannotFix, HerCode, SpanEdit, apply_edits
+from .code import CannotFix, SpanEdit, UserCode, apply_edits
 
 
 class TextChange(NamedTuple):
@@ -42,7 +42,7 @@ class FixedFile(NamedTuple):
 
 def write_fixes(file: PlainFile, modules: Mapping[str, str], hints: Iterable[FixHint]) -> FixedFile | None:
     """Return the user's code with each fix that can be written beside those before it; None if there is none."""
-    code = HerCode(file, modules)
+    code = UserCode(file, modules)
     edits: list[SpanEdit] = []
     written = []
     for hint in hints:

@@ -6,20 +6,20 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
-from .code import CannotFix, HerCode, SpanEdit, WrittenCall
+from .code import CannotFix, SpanEdit, UserCode, WrittenCall
 
 
-def write_for_two_classes(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write_for_two_classes(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Fix the calls of the metric and of `predict`. Metrics take the greater of two classes for the positive one."""
     return _write(code, calls[0], calls[1], "[:, 1]")
 
 
-def write_for_all_classes(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write_for_all_classes(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Fix the same calls, with a column for each class."""
     return _write(code, calls[0], calls[1], "")
 
 
-def _write(code: HerCode, metric: WrittenCall, predict: WrittenCall, column: str) -> Iterator[SpanEdit]:
+def _write(code: UserCode, metric: WrittenCall, predict: WrittenCall, column: str) -> Iterator[SpanEdit]:
     text = predict.text
     in_place = [text.rename_method(predict.method, "predict_proba"), text.insert(text.end(predict.node), column)]
     arguments = metric.values(2)

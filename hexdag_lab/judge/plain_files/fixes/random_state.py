@@ -6,14 +6,14 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
-from hexdag_lab.judge.plain_files.checks.repeatable import her_seed
+from hexdag_lab.judge.plain_files.checks.repeatable import user_seed
 
-from .code import CannotFix, HerCode, SpanEdit, WrittenCall
+from .code import CannotFix, SpanEdit, UserCode, WrittenCall
 
 
-def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Give each call the seed that the file uses elsewhere."""
-    seed = her_seed(text.text for text in code.texts.values())
+    seed = user_seed(text.text for text in code.texts.values())
     for call in calls:
         yield _with_seed(call, seed)
 

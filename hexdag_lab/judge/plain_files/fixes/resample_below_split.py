@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from hexdag_lab.core.dag.code.slicing import bound_by, changed_by, leading_to
 from hexdag_lab.core.dag.code.syntax import name_nodes
 
-from .code import CannotFix, CodeText, HerCode, SpanEdit, WrittenCall, apply_edits
+from .code import CannotFix, CodeText, SpanEdit, UserCode, WrittenCall, apply_edits
 
 StatementBlock = list[tuple[CodeText, ast.stmt]]
 
 
-def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Fix the calls of `fit_resample` and of `train_test_split`."""
     resample, split = calls
     block = code.block_of(resample)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from .code import HerCode, SpanEdit, WrittenCall
+from .code import SpanEdit, UserCode, WrittenCall
 
 
-def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Fix the call of the metric."""
     metric = calls[0]
     text = metric.text

@@ -6,10 +6,10 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
-from .code import CannotFix, HerCode, SpanEdit, WrittenCall
+from .code import CannotFix, SpanEdit, UserCode, WrittenCall
 
 
-def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
+def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Fix the calls: the fit on the test rows, the one on the training rows, and any `transform` after the first."""
     refit, first, *uses = calls
     fitted = first.method.value
@@ -35,7 +35,7 @@ def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
         yield from _drop_second_object(code, refit, uses, name)
 
 
-def _name_first(code: HerCode, first: WrittenCall, creation: ast.Call) -> tuple[str, list[SpanEdit]]:
+def _name_first(code: UserCode, first: WrittenCall, creation: ast.Call) -> tuple[str, list[SpanEdit]]:
     statement = first.statement
     if isinstance(statement, ast.Assign) and statement.value is first.node and first.method.attr == "fit":
         return first.text.code(statement.targets[0]), []
@@ -60,7 +60,7 @@ def _drop_labels(refit: WrittenCall) -> Iterator[SpanEdit]:
 
 
 def _drop_second_object(
-    code: HerCode, refit: WrittenCall, uses: Sequence[WrittenCall], name: str
+    code: UserCode, refit: WrittenCall, uses: Sequence[WrittenCall], name: str
 ) -> Iterator[SpanEdit]:
     """Remove the line that makes a second transformer, if nothing needs it now, or if it would replace the first."""
     second = refit.method.value

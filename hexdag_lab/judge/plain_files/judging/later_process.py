@@ -58,7 +58,7 @@ def run_again(send: Sender, isolation: Isolation, recorded: RecordedRun, variant
     if variant.purpose == "version":
         with suppress(Refused):  # it fits no study
             chosen = choice.choose(None, recorded.request.metric)
-    elif (score := run.her_score()) is not None:
+    elif (score := run.user_score()) is not None:
         chosen = next((candidate for candidate in choice.candidates if score in candidate.calls), None)
         named = [score]
         if variant.purpose == "score":
@@ -178,8 +178,8 @@ class VariantRun(PlainRun):
         """From there on even plots run, since the change may have broken them."""
         if self.modules != self._recorded.modules:
             return 0
-        hers = statement_keys(self._recorded.request.file.statements())
-        pairs = list(zip(self._keys, hers, strict=False))
+        original_keys = statement_keys(self._recorded.request.file.statements())
+        pairs = list(zip(self._keys, original_keys, strict=False))
         return next((index for index, (new, old) in enumerate(pairs) if new != old), len(pairs))
 
     def _excuse(self, index: int, error: BaseException, leniency: Leniency, isolation: Isolation) -> None:
@@ -201,7 +201,7 @@ class VariantRun(PlainRun):
             return False
         return not any(may_have_lost_score(self, later) for later in range(index, len(self.statements)))
 
-    def her_score(self) -> SeenScore | None:
+    def user_score(self) -> SeenScore | None:
         """Return the score that the report is about. Raises `Refused` if this run has lost scores."""
         main = self._recorded.main
         if main is None:

@@ -82,17 +82,19 @@ class Measurements:
 
     def _settle(self, suspicion: Suspicion) -> None:
         pending = suspicion.pending
-        hers = self._first.score
+        original = self._first.score
         result = self._run(pending, self._variant_for(suspicion))
         if isinstance(result, Refused):
             text = f"{pending.text}. Only a further run can tell what that does to the score, but {result.message}"
             self._measured[pending] = replace(pending, state="not_run", text=text, advice=result.fix or pending.advice)
-        elif hers is None or result.score is None:
+        elif original is None or result.score is None:
             self._measured[pending] = not_run(pending.check, "There is no score to compare")
         elif suspicion.variant is None or suspicion.variant.seed is not None:
-            self._measured[pending] = _with_other_seed(suspicion, hers.value, result.score.value, bool(result.findings))
+            self._measured[pending] = _with_other_seed(
+                suspicion, original.value, result.score.value, bool(result.findings)
+            )
         else:
-            finding = suspicion.confirmed if _is_inflated(hers, result.score.value) else suspicion.cleared
+            finding = suspicion.confirmed if _is_inflated(original, result.score.value) else suspicion.cleared
             self._measured[pending] = replace(finding, honest_value=result.score.value)
 
     def _variant_for(self, suspicion: Suspicion) -> Variant:
@@ -167,20 +169,20 @@ def _open_questions(result: CheckOutcome) -> Counter[str]:
     return _count(result, "failed", "warned", "not_run")
 
 
-def _with_other_seed(suspicion: Suspicion, hers: float, other: float, has_other_classes: bool) -> Finding:
-    printed = rounded_as_printed(hers), rounded_as_printed(other)
+def _with_other_seed(suspicion: Suspicion, original: float, other: float, has_other_classes: bool) -> Finding:
+    printed = rounded_as_printed(original), rounded_as_printed(other)
     if printed[0] == printed[1]:
         return suspicion.confirmed if has_other_classes else suspicion.cleared
     text = f"{suspicion.confirmed.text}: one run gave {printed[0]}, and another {printed[1]}"
     return replace(suspicion.confirmed, text=text)
 
 
-def _is_inflated(hers: MainScore, honest: float) -> bool:
-    margin = MIN_SHARE_WITHOUT_INTERVAL * abs(hers.value)
-    if hers.interval is not None:
-        low, high = hers.interval
+def _is_inflated(original: MainScore, honest: float) -> bool:
+    margin = MIN_SHARE_WITHOUT_INTERVAL * abs(original.value)
+    if original.interval is not None:
+        low, high = original.interval
         margin = MIN_STANDARD_ERRORS * (high - low) / 4  # a 95 % interval is about four of them wide
-    if hers.best is None:
-        return abs(hers.value - honest) > margin
-    gain = hers.value - honest if hers.best == "max" else honest - hers.value
+    if original.best is None:
+        return abs(original.value - honest) > margin
+    gain = original.value - honest if original.best == "max" else honest - original.value
     return gain > margin

@@ -15,8 +15,8 @@ def summarize(checked: CheckedFile) -> FileCheck:
     """Return what is known of a file so far, without a comparison."""
     findings = worst_first(once_for_each_place(worst_first(checked.findings)))
     passed = (finding for finding in findings if finding.state == "passed")
-    of_her_code = checked.result.findings  # the other remarks are about a study, which the user has not asked for
-    remarks = (finding for finding in passed if not finding.is_routine and finding in of_her_code)
+    of_user_code = checked.result.findings  # the other remarks are about a study, which the user has not asked for
+    remarks = (finding for finding in passed if not finding.is_routine and finding in of_user_code)
     fixable_places = set(map(place_of, checked.fixable))
     return FileCheck(
         score=checked.result.score,

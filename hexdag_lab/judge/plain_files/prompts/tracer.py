@@ -18,7 +18,7 @@ from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from hexdag_lab.judge.plain_files.running.tracing import hooks
-from hexdag_lab.judge.plain_files.running.tracing.following import her_frames, is_hers
+from hexdag_lab.judge.plain_files.running.tracing.following import is_user_function, user_frames
 from hexdag_lab.judge.plain_files.running.tracing.trace import SeenScore
 from hexdag_lab.judge.plain_files.running.tracing.watching import MetricCall
 from hexdag_lab.scores.score_rows import as_column
@@ -234,7 +234,7 @@ class ValueTracer:
 
     def call(self, site: int, raw: hooks.RawSite, function: Any) -> Any:
         """`f(x)` becomes `call(site, raw, f)(x)`."""
-        if is_hers(function):
+        if is_user_function(function):
             return function
         if inspect.isfunction(function) and (function.__module__, function.__name__) == _OUR_SCORE:
             return partial(self._declare, site, function)
@@ -320,7 +320,7 @@ _OUR_SCORE = ("hexdag_lab.scores.score", "score")
 
 def present_stack() -> tuple[CodePosition, ...]:
     """Return the expressions of the user's code that lead to the present call, the outermost first."""
-    return tuple(map(_position_in, her_frames()))
+    return tuple(map(_position_in, user_frames()))
 
 
 def _position_in(frame: FrameType) -> CodePosition:

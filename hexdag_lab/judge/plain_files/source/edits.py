@@ -36,5 +36,5 @@ def _statements(code: FileCode) -> list[tuple[int, bytes]]:
     except Refused:
         return []
     ours = sort_cells(code.cells)[1].our_lines
-    hers = (statement for statement in statements if statement.first not in ours)
-    return [(statement.cell, statement_key(statement.node)) for statement in hers]
+    user_statements = (statement for statement in statements if statement.first not in ours)
+    return [(statement.cell, statement_key(statement.node)) for statement in user_statements]

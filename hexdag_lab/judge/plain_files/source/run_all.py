@@ -49,8 +49,8 @@ def is_edited_since(study: Study, request: FileRequest) -> bool:
         return False
     # A cell reads the cells above it. The command has read them all, perhaps before the user added our call.
     whole = PlainFile(request.file.name, read_cells(Path(request.path)))
-    hers = {number: text for number, text in whole.texts.items() if not _OWN_CALL.search(text)}
-    readings = (request.file, whole, PlainFile(whole.name, hers))
+    user_cells = {number: text for number, text in whole.texts.items() if not _OWN_CALL.search(text)}
+    readings = (request.file, whole, PlainFile(whole.name, user_cells))
     return not any(_has_same_code(study, file) for file in readings)
 
 

@@ -68,7 +68,7 @@ class FileExperiment:
         if tidying is not None and tidying.edits:
             self._untidied = given.program.edit(texts, files)
             self._program, texts, files, self._dumps = tidy_program(given.program, texts, files, tidying)
-        self._keeps_hers = tidying is not None and tidying.keeps_hers
+        self._keeps_user_model = tidying is not None and tidying.keeps_user_model
         self._seed = seed
         self._root = prepare_process(given.program.packages, given.program.directory)
         code = self._program.edit(texts, files)
@@ -164,7 +164,7 @@ class FileExperiment:
         run_unchanged = cache(partial(self._run_unchanged, start, rows))
         with silence():
             # The file's own cross-validation shows no predictions of the holdout.
-            predicted = self._predict(start, fit) if fit.deal.her_fold is not None else None
+            predicted = self._predict(start, fit) if fit.deal.first_test_rows is not None else None
             run = self._run_all(self._program, self._code, start, rows)
             predicted = predicted or run.predicted
             has_own_failure = not all(failure.is_of_sandbox for failure in run.failures)
@@ -178,7 +178,7 @@ class FileExperiment:
         loaded = sorted(self._loaded | run.loaded)
         is_saved = any(saved.is_scored for saved in self._program.saved_models)
         # An original model that stays keeps its settings. A requirement holds for the new one too.
-        dropped = [argument for argument in run.dropped if argument.is_requirement or not self._keeps_hers]
+        dropped = [argument for argument in run.dropped if argument.is_requirement or not self._keeps_user_model]
         return {
             "predictions": [predicted.predictions],
             "loaded": loaded,

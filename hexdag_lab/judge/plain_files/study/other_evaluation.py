@@ -38,7 +38,9 @@ def find_other_evaluation(changed: WholeRun, run_unchanged: Callable[[], WholeRu
 
 def _printed_by(run: WholeRun, scorer: Scorer) -> PrintedLines:
     deal = run.fit.deal
-    is_mean_printed = deal.her_fold is not None or deal.backtest is not None  # and the study has only one part of it
+    is_mean_printed = (
+        deal.first_test_rows is not None or deal.backtest is not None
+    )  # and the study has only one part of it
     if run.predicted is None or is_mean_printed:
         return PrintedLines((), ())
     score = scorer.load()(run.predicted.labels, run.predicted.predictions)

@@ -66,16 +66,16 @@ def _cell_of(file: PlainFile, statement: CellStatement) -> int:
 def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidying) -> dict[int, int]:
     """Return, by the index of each statement that repeats an original one, the index of that."""
     indexes = {(_cell_of(file, statement), statement.first): index for index, statement in enumerate(statements)}
-    pairs = (((cell, line), (her_cell, her_line)) for her_cell, her_line, _, cell, line, _ in tidying.repeated)
-    return {indexes[copy]: indexes[hers] for copy, hers in pairs if copy in indexes and hers in indexes}
+    pairs = (((cell, line), (old_cell, old_line)) for old_cell, old_line, _, cell, line, _ in tidying.repeated)
+    return {indexes[copy]: indexes[original] for copy, original in pairs if copy in indexes and original in indexes}
 
 
 def _with_copies(
     program: FileProgram, statements: Sequence[CellStatement], copies: Mapping[int, int], tidying: Tidying
 ) -> FileProgram:
     """The copy of the original block takes its place: its scores count, and the run goes on to the copied score."""
-    hers = [index for index in range(len(statements)) if index not in copies]
-    last = hers[len(hers) - program.later - 1]  # it ends the cell of the original score
+    originals = [index for index in range(len(statements)) if index not in copies]
+    last = originals[len(originals) - program.later - 1]  # it ends the cell of the original score
     end = max([last, *(copy for copy, original in copies.items() if original <= last)]) + 1
     names = {_cell_of(program.file, statement): statement.filename for statement in statements}
     unscored = {(names[cell], line) for cell, first, final, *_ in tidying.repeated for line in range(first, final + 1)}

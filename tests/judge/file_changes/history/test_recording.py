@@ -144,7 +144,7 @@ def test_a_secret_is_stored_only_encrypted_and_shown_nowhere(job):
     assert "hunter" not in str([str(history), *((version.title, version.diff) for version in history)])
 
 
-def test_without_the_key_a_restore_takes_the_secret_from_her_file(job):
+def test_without_the_key_a_restore_takes_the_secret_from_the_file(job):
     recorded(job, f'password = "old"\n{JOB}', f'password = "new"\n{DEEPER}')
     (job.parent / ".hexdag/key").unlink()
     hx.history(job).restore(1)

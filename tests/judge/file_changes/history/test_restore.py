@@ -77,7 +77,7 @@ def test_a_moved_cell_goes_back_with_its_output_and_a_skipped_one_stays(lab, boo
         (JOB.replace("print(score(model))\n", "hx.check()\n"), f"{JOB}hx.check()\n"),
     ],
 )
-def test_a_script_keeps_all_that_is_not_her_code(now, restored):
+def test_a_script_keeps_all_that_is_not_user_code(now, restored):
     assert splice_script(now, JOB) == (restored or now.replace("depth=6", "depth=1"))
 
 
@@ -215,7 +215,7 @@ def test_unsaved_edits_in_vim_and_emacs_are_refused(lab, job):
     assert history.restore(1).files
 
 
-def test_a_cell_that_has_run_but_is_not_saved_is_refused_until_she_saves(lab, book, monkeypatch):
+def test_a_cell_that_has_run_but_is_not_saved_is_refused_until_the_user_saves(lab, book, monkeypatch):
     history = record(lab, book, OLD, NEW)
     ran = ["", "model = fit(df, depth=9)", "history = hx.history()", "history.restore(1)"]
     manager = SimpleNamespace(input_hist_raw=ran)
@@ -228,7 +228,7 @@ def test_a_cell_that_has_run_but_is_not_saved_is_refused_until_she_saves(lab, bo
     assert history.restore(2).files
 
 
-def test_a_secret_that_was_not_kept_is_taken_from_her_file_but_never_guessed(job):
+def test_a_secret_that_was_not_kept_is_taken_from_the_file_but_never_guessed(job):
     first = 'a = connect(\n    password="S3cretPw1x",\n)\n'
     second = 'b = connect(\n    password="0therPw22y",\n)\n'
     wanted = read_code(write(job, first + JOB)).masked()

@@ -55,7 +55,7 @@ def test_prose_layout_and_our_own_calls_make_no_version(cells):
         [*CELLS, "not python ("],
     ],
 )
-def test_her_code_makes_a_version(cells):
+def test_user_code_makes_a_version(cells):
     assert not is_same_version(notebook(CELLS), notebook(cells))
 
 
@@ -80,7 +80,7 @@ def test_our_calls_below_the_entry_point_of_a_script_make_no_version():
         ("import shared", set()),
     ],
 )
-def test_her_modules_are_found_by_their_imports(tmp_path, imports, found):
+def test_user_modules_are_found_by_their_imports(tmp_path, imports, found):
     texts = {"steps.py": "import pkg.deep", "pkg/deep.py": "from . import deeper\nimport steps", "unused.py": ""}
     for name in ("pkg/__init__.py", "pkg/deeper.py", "../src/shared.py", *texts):
         write(tmp_path / "project" / name, texts.get(name, ""))
@@ -101,7 +101,7 @@ def test_her_modules_are_found_by_their_imports(tmp_path, imports, found):
         ("Tree(max_depth=1)", "Tree(max_depth=2, seed=0)", "max_depth=2 instead of 1, and 1 more"),
     ],
 )
-def test_a_title_names_what_she_has_changed(old, new, title):
+def test_a_title_names_what_the_user_has_changed(old, new, title):
     assert title_of_edit(notebook(CELLS), notebook([cell.replace(old, new) for cell in CELLS])) == title
 
 

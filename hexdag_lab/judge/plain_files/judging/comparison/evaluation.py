@@ -9,7 +9,7 @@ from hexdag_lab.core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
 from hexdag_lab.judge.file_changes.history.code import statement_keys
 from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
 from hexdag_lab.judge.plain_files.rows.labels import are_equal
-from hexdag_lab.judge.plain_files.running.first_run.her_number import NEGLIGIBLE, TOLERANCE
+from hexdag_lab.judge.plain_files.running.first_run.same_score import NEGLIGIBLE, TOLERANCE
 from hexdag_lab.judge.plain_files.source.bases.base_code import BaseCode
 
 from .changed_line import Aspect

@@ -88,8 +88,8 @@ class VersionResults:
 def named_files(reruns: Reruns, code: BaseCode) -> Iterator[str]:
     """Yield the project's files that some code names and the present code does not, such as a base's table."""
     request = reruns.recorded.request
-    hers = "\n".join([*request.file.texts.values(), *reruns.recorded.module_texts.values()])
-    strings = set(_STRING.findall(code.text)) - set(_STRING.findall(hers))
+    present_code = "\n".join([*request.file.texts.values(), *reruns.recorded.module_texts.values()])
+    strings = set(_STRING.findall(code.text)) - set(_STRING.findall(present_code))
     strings |= {word for content in code.settings.values() for word in _WORD.findall(text_of(content))}
     names = {Path(string).name for string in strings} - {""}
     if not names:

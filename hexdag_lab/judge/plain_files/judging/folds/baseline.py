@@ -24,7 +24,7 @@ from hexdag_lab.judge.plain_files.running.first_run.plain_run import error_text
 from hexdag_lab.judge.plain_files.running.replay.lags import LagPatch
 from hexdag_lab.judge.plain_files.running.replay.program import DealtFit, FileProgram, SideStatement, Start
 from hexdag_lab.judge.plain_files.running.replay.replay import Predicted, ProgramReplay
-from hexdag_lab.judge.plain_files.running.tracing.following import her_variables
+from hexdag_lab.judge.plain_files.running.tracing.following import user_variables
 from hexdag_lab.judge.plain_files.source.cells import CellStatement
 from hexdag_lab.worker.failures import message_of
 
@@ -122,14 +122,14 @@ class BaselineRun(ProgramReplay):
 
     def hide_at_split(self, arrays: list[Any]) -> None:
         """Let `at_split` see the variables first."""
-        self.at_split(her_variables())
+        self.at_split(user_variables())
         super().hide_at_split(arrays)
 
     def are_dealt_labels(self, labels: Array) -> bool:
         """Accept the dealt labels in any encoding: this run finds out what the metric gets."""
         is_dealt = determines(self.fit.labels, labels)
         if is_dealt:
-            self.variables = her_variables()
+            self.variables = user_variables()
             self.packages = {type(value).__module__ for value in self.variables.values()}
             tables = (table for value in self.variables.values() for _, table in tables_in(value))
             self.column_names = {name for table in tables for name in column_names(table)}

@@ -13,7 +13,7 @@ from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, codes_of
 from hexdag_lab.judge.plain_files.rows.tables import hash_values, is_table, read_column
 from hexdag_lab.judge.plain_files.rows.time_order import InTime
 from hexdag_lab.judge.plain_files.running.replay.lags import LagKey, columns_of, restore_lags
-from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, user_variables
 
 from .baseline import Baseline, BaselineRun
 from .hiding import LabelFinder
@@ -146,7 +146,7 @@ class LagSearch:
         if has_index and self._last_rows is not None and table.index.is_(self._last_rows[0]):
             return self._last_rows[1]
         source = getattr(call.receiver, "__dict__", {}).get("obj", call.receiver)  # of a grouping or a window
-        for other in filter(is_table, [table, source, *call.args, *reversed(her_variables().values())]):
+        for other in filter(is_table, [table, source, *call.args, *reversed(user_variables().values())]):
             places = _places_in(other, table)
             if places is None:
                 continue

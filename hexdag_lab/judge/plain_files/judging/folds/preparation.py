@@ -209,7 +209,9 @@ class Preparation:
             "program": ProgramInput(VERSION, program, starts, self._first.scorers[0], self._table_view()),
             "folds": folds,
             "test_rows": FitsInput([test], predictions),
-            "reshuffled_rows": FitsInput(reshuffled, list(map(self._her_predictions, reshuffled)), order=self._order()),
+            "reshuffled_rows": FitsInput(
+                reshuffled, list(map(self._baseline_predictions, reshuffled)), order=self._order()
+            ),
             "true_rows": true_rows,
             "fold_labels": fold_labels,
             "fold_baseline": folds.predictions,
@@ -354,7 +356,7 @@ class Preparation:
         scored = self._holdout.scored
         return other_order(len(scored), self._splitter.arrangement.groups(scored))
 
-    def _her_predictions(self, fit: DealtFit) -> Array:
+    def _baseline_predictions(self, fit: DealtFit) -> Array:
         return self._chosen.predicted.predictions[np.isin(self._holdout.scored, fit.deal.scored)]
 
     def _true_rows(self) -> FitsInput:

@@ -25,7 +25,7 @@ from hexdag_lab.judge.plain_files.running.execution.namespace import PickledValu
 from hexdag_lab.judge.plain_files.running.execution.running import Names
 from hexdag_lab.judge.plain_files.running.first_run.plain_run import PlainRun
 from hexdag_lab.judge.plain_files.running.replay.program import ColumnPatch, statement_keys
-from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, user_variables
 from hexdag_lab.judge.plain_files.running.tracing.hooks import RawSite
 from hexdag_lab.judge.plain_files.running.tracing.loads import SlowLoad
 from hexdag_lab.judge.plain_files.running.tracing.readers import ReadKey
@@ -166,7 +166,7 @@ class _DealingRecorder(ReplayingRecorder):
         if self.statement >= self._conditions.split:
             self._reseed()
         if self.statement >= self._conditions.labels.after and self._patch is not None:
-            self._hide_in(her_variables())
+            self._hide_in(user_variables())
 
     def _reseed(self) -> None:
         if self._seed is not None:

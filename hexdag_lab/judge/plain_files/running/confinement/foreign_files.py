@@ -45,7 +45,7 @@ class ForeignFiles:
             with suppress(OSError):  # it stays read-only
                 self._copy_file(path, foreign[path].st_size, _twin(path, lower, upper))
         for path in reversed(folders):  # last, because one may be read-only
-            _twin(path, lower, upper).chmod(_her_rights(path))
+            _twin(path, lower, upper).chmod(_user_rights(path))
 
     def _foreign_entries(self, lower: str, *, is_deep: bool) -> Iterator[tuple[str, os.stat_result]]:
         for entry in islice(entries_below(lower), MAX_COPIED_ENTRIES):
@@ -68,7 +68,7 @@ class ForeignFiles:
             twin.unlink(missing_ok=True)  # half a file would hide the whole one
             raise
         if not twin.is_symlink():
-            twin.chmod(_her_rights(path))
+            twin.chmod(_user_rights(path))
 
 
 def _twin(path: str, lower: str, upper: Path) -> Path:
@@ -83,6 +83,6 @@ def _can_change(path: str, status: os.stat_result) -> bool:
     return can_remove or os.access(path, os.W_OK)
 
 
-def _her_rights(path: str) -> int:
+def _user_rights(path: str) -> int:
     """The copy belongs to the user, so its owner gets the rights that the user has on the original."""
     return sum(bit for right, bit in _RIGHTS.items() if os.access(path, right))

@@ -85,7 +85,7 @@ def restore_generators(saved: GeneratorStates) -> None:
 
 def restore_some_generators(saved: GeneratorStates, *, seeded: bool, unseeded: bool) -> None:
     """Continue those generators from earlier states that the cells have seeded, or the others, or both."""
-    hers = generator_states().seeded
+    seeded_by_user = generator_states().seeded
     setters: dict[str, Callable[[Any], None]] = {
         "random": random.setstate,
         "numpy": np.random.set_state,
@@ -94,7 +94,7 @@ def restore_some_generators(saved: GeneratorStates, *, seeded: bool, unseeded: b
     if torch := sys.modules.get("torch"):
         setters["torch"] = lambda state: torch.set_rng_state(torch.from_numpy(state.copy()))
     for name in setters.keys() & saved.states.keys():
-        if seeded if name in hers else unseeded:
+        if seeded if name in seeded_by_user else unseeded:
             setters[name](saved.states[name])
 
 

@@ -64,8 +64,8 @@ class FileRecorder:
                 watch.expect(FunctionType(compiled(statement, names), names), {})
             began = time.time_ns()
             yield
-        written = set(filter(self._is_hers, watch.written | watch.scratch | watch.changed()))
-        reads = [read for read in watch.reads(Disk(Site())) if self._is_hers(read[0])]
+        written = set(filter(self._is_user_file, watch.written | watch.scratch | watch.changed()))
+        reads = [read for read in watch.reads(Disk(Site())) if self._is_user_file(read[0])]
         # The watch leaves out what a statement reads and then replaces, as when it merges new rows into a table.
         reads += [read for read, before in watch.read.items() if read[0] in written and self._is_older(before)]
         opened = [path for path, kind in reads if kind in ("file", "database")]
@@ -81,7 +81,7 @@ class FileRecorder:
             accesses.contents = dict(self._contents(opened))
         self._made |= written
 
-    def _is_hers(self, path: str) -> bool:
+    def _is_user_file(self, path: str) -> bool:
         return not (is_ignored(path, os.getcwd()) or is_below(path, tempfile.gettempdir()))  # noqa: PTH109
 
     def _is_older(self, signature: str) -> bool:

@@ -13,7 +13,7 @@ from hexdag_lab.core.dag.code.own_code import package_of
 from hexdag_lab.judge.plain_files.rows.labels import length, take
 from hexdag_lab.judge.plain_files.rows.tables import is_table, keep
 from hexdag_lab.judge.plain_files.running.tracing.data_flow import OUT_OF_FOLD, DataFlow, SeenFilter, SeenFit, SeenUse
-from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, her_frames
+from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, user_frames
 from hexdag_lab.judge.plain_files.running.tracing.hooks import AnyFunction
 from hexdag_lab.judge.plain_files.running.tracing.keras_scores import KERAS
 from hexdag_lab.judge.plain_files.running.tracing.loaders import Sampling
@@ -243,7 +243,7 @@ class FlowRecorder:
     def _on_filter(self, call: OwnerCall) -> Any:
         before = keep(call.receiver)
         if call.function.__name__ == "query":  # it would look for `@name` in our frame
-            frame = her_frames()[-1]
+            frame = user_frames()[-1]
             scopes = {"local_dict": dict(frame.f_locals), "global_dict": frame.f_globals}
             call = call._replace(keywords=scopes | call.keywords)
         result = call.run()

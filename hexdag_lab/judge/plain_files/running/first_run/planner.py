@@ -38,9 +38,9 @@ from hexdag_lab.worker.files.watch import FileRead
 
 from .choosing import ScoreCandidate, ScoreChoice
 from .first_record import FirstRun
-from .her_number import REPRODUCED, OtherNumber, other_number
 from .model_code import model_statements
 from .plain_run import PlainRun
+from .same_score import REPRODUCED, OtherNumber, other_number
 from .settings_files import settings_in
 from .shipped_model import ShippedModel, label_name
 from .unfit import check_stacking

@@ -29,9 +29,9 @@ from hexdag_lab.judge.plain_files.running.tracing.following import (
     CodeFollower,
     OwnerCall,
     frames_above,
-    her_frames,
-    her_variables,
     plain_options,
+    user_frames,
+    user_variables,
 )
 from hexdag_lab.judge.plain_files.running.tracing.hooks import AnyFunction, CallSite, RawSite
 from hexdag_lab.judge.plain_files.running.tracing.models import SAVES, ScoredModel, describe_input, is_search
@@ -116,7 +116,7 @@ class Recorder(CodeFollower):
 
     def _now(self, site: RawSite | None = None) -> RunMoment:
         self._clock += 1
-        frames = her_frames()
+        frames = user_frames()
         functions = {
             (frame.f_code.co_filename, frame.f_code.co_qualname.replace(".<locals>", "")): frame.f_lineno
             for frame in frames[1:]
@@ -196,7 +196,7 @@ class Recorder(CodeFollower):
 
     def on_own_function(self, call: OwnerCall) -> Any:
         """Note what a user-defined function saves, and keep a copy of a table that it returns."""
-        return self.trace.models.calling_hers(call, self.statement, partial(self._keep_result, call))
+        return self.trace.models.calling_user_function(call, self.statement, partial(self._keep_result, call))
 
     def _keep_result(self, call: OwnerCall) -> Any:
         self._note_evaluation(call)
@@ -450,7 +450,7 @@ def _noting(pairs: Iterable[Pair], taken: list[Pair]) -> Iterator[Pair]:
 
 
 def _nearby(rows: int) -> list[Any]:
-    variables = reversed(her_variables().values())
+    variables = reversed(user_variables().values())
     tables = {id(value): value for value in variables if is_table(value) and length(value) == rows}
     return list(map(keep, tables.values()))
 

@@ -83,14 +83,14 @@ def observing(node: ast.stmt, names: Names, facts: StatementFacts) -> Iterator[N
     facts.shows = shows(node, names)
     tables = {name: value for name, value in values.items() if has_table(value)}
     # What the user's own functions do to their arguments cannot be read from this statement.
-    runs_her_code = any(map(_is_her_code, values.values()))
-    sample = _sample(tables) if runs_her_code else None
+    runs_user_code = any(map(_is_user_code, values.values()))
+    sample = _sample(tables) if runs_user_code else None
     identities = {name: id(value) for name, value in names.items()}
     generators = generator_states()
     yield
     bound = {name for name, value in names.items() if identities.get(name) != id(value)} | bound_by(node)
     changed = changed_by(node)
-    changes_table = not changed.isdisjoint(tables) or (runs_her_code and sample != _sample(tables))
+    changes_table = not changed.isdisjoint(tables) or (runs_user_code and sample != _sample(tables))
     binds_data = any(length(table) >= MIN_DATA_ROWS for name in bound for _, table in tables_in(names.get(name)))
     facts.models = {name for name in bound if _holds_model(names.get(name))}
     facts.makes_data = changes_table or (binds_data and not _MAKES_BLANK_ARRAY.search(ast.unparse(node)))
@@ -104,7 +104,7 @@ def observing(node: ast.stmt, names: Names, facts: StatementFacts) -> Iterator[N
     works_on_variables = facts.shows or bool(bound or changed or tables) or any(map(_holds_model, values.values()))
     is_definition = isinstance(node, ImportStatement | Function | ast.ClassDef)
     if works_on_variables and not (changes_table or sets_something or is_definition):
-        stateful = {name for name in values.keys() - tables if _may_change(values[name], runs_her_code)}
+        stateful = {name for name in values.keys() - tables if _may_change(values[name], runs_user_code)}
         uses_files = bool(facts.files.inputs or facts.files.written)
         drawn = after if have_moved(generators, after) else None
         facts.side = SideStatement(frozenset(bound | stateful), drawn, not facts.shows and not uses_files)
@@ -119,19 +119,19 @@ def _sample(values: dict[str, Any]) -> list[object]:
     return samples
 
 
-def _is_her_code(value: Any) -> bool:
+def _is_user_code(value: Any) -> bool:
     if inspect.ismodule(value):
         return True  # imports of libraries are no variables
     owner = value if inspect.isfunction(value) or inspect.isclass(value) else type(value)
     return is_own(owner.__module__ or "")
 
 
-def _may_change(value: Any, runs_her_code: bool) -> bool:
+def _may_change(value: Any, runs_user_code: bool) -> bool:
     """Whether a value may change without a visible assignment, as a generator does when it is used."""
     if value is None or isinstance(value, str | int | float | np.generic | PurePath) or inspect.isroutine(value):
         return False
     is_passive = isinstance(value, list | tuple | dict | set) or hasattr(value, "get_params") or length(value) > 0
-    return runs_her_code or not (is_passive or hasattr(value, "get_n_splits"))
+    return runs_user_code or not (is_passive or hasattr(value, "get_n_splits"))
 
 
 def _holds_model(value: Any) -> bool:

@@ -33,7 +33,12 @@ from hexdag_lab.judge.plain_files.rows.tables import (
     write_column,
 )
 from hexdag_lab.judge.plain_files.running.execution.generators import restore_some_generators, seed_unseeded
-from hexdag_lab.judge.plain_files.running.tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
+from hexdag_lab.judge.plain_files.running.tracing.following import (
+    CodeFollower,
+    OwnerCall,
+    plain_options,
+    user_variables,
+)
 from hexdag_lab.judge.plain_files.running.tracing.hooks import AnyFunction, CallSite, RawSite
 from hexdag_lab.judge.plain_files.running.tracing.loads import SlowLoad
 from hexdag_lab.judge.plain_files.running.tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
@@ -230,10 +235,10 @@ class Dealer(CodeFollower):
         if not self._deal.swaps and self.backtest is None:
             restore_some_generators(self.program.generators, seeded=self.deals, unseeded=True)
         if self.start.split_digest:
-            is_hers = digest_tables(*arrays) == self.start.split_digest
+            is_main_split = digest_tables(*arrays) == self.start.split_digest
         else:
-            is_hers = self.dealt_at is None
-        if is_hers:
+            is_main_split = self.dealt_at is None
+        if is_main_split:
             self.hide_at_split(arrays)
         if self.fit.in_table is not None:  # at each such split, since a notebook may repeat it for every model
             arrays[:] = map(copy.deepcopy, arrays)
@@ -245,7 +250,7 @@ class Dealer(CodeFollower):
             arrays[number] = copy.deepcopy(arrays[number])  # it may be a view of the features
         self.patch(ARGUMENTS, arrays)
         if self.start.split_digest:
-            self.patch(VARIABLES, her_variables())
+            self.patch(VARIABLES, user_variables())
 
     def _note_dealt(self, options: Any = None) -> None:
         if options is not None and plain_options(options) != self._deal.options:
@@ -257,19 +262,19 @@ class Dealer(CodeFollower):
     def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
         """Return the dealt rows. The file's split runs too, so that the random generators move on as in a plain run."""
         rows = length(arrays[0]) or len(arrays[0])
-        is_hers = rows == self._deal.rows and rows in self._deal.cuts
-        if is_hers:
+        is_main_split = rows == self._deal.rows and rows in self._deal.cuts
+        if is_main_split:
             self.meet(arrays, options)
         recorded = self.program.cuts if self.dealt_at is None else {}
         pair = {**recorded, **self._deal.cuts}.get(rows) if self.deals else None
         try:
-            hers: Pair = split()
+            original: Pair = split()
         except ValueError:  # a fold is too small for the file's second split, or to stratify
             if pair is None:
                 raise
-        if is_hers:
+        if is_main_split:
             self._note_dealt(options)
-        return pair or hers
+        return pair or original
 
     def on_splitter(self, call: OwnerCall) -> Any:
         """Let the file's splitter yield the dealt rows."""
@@ -289,8 +294,8 @@ class Dealer(CodeFollower):
 
     def note_first_fold(self, splitter: Any, pair: Pair | None) -> None:
         """Note that the splitter has run. Hidden labels may change its folds, so only a plain run compares them."""
-        hers = self._deal.her_fold
-        if self.deals or hers is None or (pair is not None and np.array_equal(pair[1], hers)):
+        first_test_rows = self._deal.first_test_rows
+        if self.deals or first_test_rows is None or (pair is not None and np.array_equal(pair[1], first_test_rows)):
             self._note_dealt(splitter)
 
     def select(self, site: RawSite, source: Any, key: Any) -> Any:
@@ -304,8 +309,8 @@ class Dealer(CodeFollower):
             self._note_dealt()
             # Code outside the loop may take the first past too, and that has no label of any fold.
             return select_instead(source, key, self._deal.train) if self.deals and turn else source[key]
-        for hers, dealt in self._deal.swaps:
-            if np.array_equal(selected[1], hers):
+        for original, dealt in self._deal.swaps:
+            if np.array_equal(selected[1], original):
                 self.meet([selected[0]], {})
                 self._note_dealt()
                 return select_instead(source, key, dealt) if self.deals else source[key]

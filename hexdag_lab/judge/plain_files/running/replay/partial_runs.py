@@ -8,7 +8,7 @@ from typing import Any
 
 from hexdag_lab.judge.plain_files.rows.tables import digest_tables
 from hexdag_lab.judge.plain_files.running.execution.running import Names
-from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, her_variables
+from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, user_variables
 from hexdag_lab.judge.plain_files.running.tracing.models import wrapped_by
 from hexdag_lab.judge.plain_files.source.cells import CellStatement
 
@@ -120,5 +120,5 @@ class Inspection(ProgramReplay):
         if self.dealt_at is None or self.index < self.code.model:
             return super().fit_model(call)
         dealt = {"X_train": call.argument(0, "X"), "y_train": call.argument(1, "y")}
-        self._local_names = dealt | {name: value for (_, name), value in her_variables().items()}
+        self._local_names = dealt | {name: value for (_, name), value in user_variables().items()}
         return self.end()

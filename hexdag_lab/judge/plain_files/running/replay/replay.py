@@ -200,7 +200,7 @@ class ProgramReplay(Dealer):
 
     def on_fit(self, call: OwnerCall) -> Any:
         """Fit a model, unless it is the search whose best score the file takes."""
-        if is_search(call.receiver) and self._is_her_validation(call):
+        if is_search(call.receiver) and self._is_main_validation(call):
             return self._replace_cross_validation(call)
         return self.fit_model(call)
 
@@ -226,9 +226,9 @@ class ProgramReplay(Dealer):
 
     def on_cross_validation(self, call: OwnerCall) -> Any:
         """Fit once on the dealt rows, if this is the cross-validation of the file's score."""
-        return self._replace_cross_validation(call) if self._is_her_validation(call) else self.unheard(call.run)
+        return self._replace_cross_validation(call) if self._is_main_validation(call) else self.unheard(call.run)
 
-    def _is_her_validation(self, call: OwnerCall) -> bool:
+    def _is_main_validation(self, call: OwnerCall) -> bool:
         score = self.program.score
         if not self.fit.deal.is_validation or length(CrossValidation.of(call).X) != self.fit.deal.rows:
             return False
@@ -262,7 +262,7 @@ class ProgramReplay(Dealer):
             of_all_rows = np.repeat(predictions[:1], self.fit.deal.rows, axis=0)
             of_all_rows[pair[1]] = predictions
             return of_all_rows
-        for metric in filter(self._is_her_metric, self.unheard(validation.score_calls, self._predictor, pair)):
+        for metric in filter(self._is_main_metric, self.unheard(validation.score_calls, self._predictor, pair)):
             self.predicted = self._scored_rows(metric)
         return self.end()
 
@@ -271,7 +271,7 @@ class ProgramReplay(Dealer):
     def on_metric(self, call: MetricCall) -> None:
         """Take the predictions, if this is the file's score."""
         score = self.program.score
-        if self.has_ended or not self._counts() or not self._is_her_metric(call):
+        if self.has_ended or not self._counts() or not self._is_main_metric(call):
             return
         if self.backtest is not None:
             labels, predictions = self._arguments_of(call)
@@ -289,7 +289,7 @@ class ProgramReplay(Dealer):
         is_unscored = any((site.file, site.line) in self.program.unscored for site in self.calls)
         return self.index >= self.code.scope and not is_unscored
 
-    def _is_her_metric(self, call: MetricCall) -> bool:
+    def _is_main_metric(self, call: MetricCall) -> bool:
         score = self.program.score
         return call.identity == (score.metric, score.keywords, score.is_implied)
 
@@ -306,7 +306,7 @@ class ProgramReplay(Dealer):
             if of_fold is None:
                 return None
             labels, predictions = of_fold
-        elif deal.her_fold is not None and len(labels) == deal.rows:  # out-of-fold predictions
+        elif deal.first_test_rows is not None and len(labels) == deal.rows:  # out-of-fold predictions
             labels = labels[deal.scored]
             predictions = predictions[deal.scored]
         if self.dealt_at is None or not self.are_dealt_labels(labels):

@@ -31,7 +31,7 @@ class SaveFollower(CodeFollower):
 
     def on_own_function(self, call: OwnerCall) -> Any:
         """Note what a user-defined function saves."""
-        return self._models.calling_hers(call, self.index, call.run)
+        return self._models.calling_user_function(call, self.index, call.run)
 
     def _on_save(self, call: OwnerCall) -> Any:
         self._models.note_save(call, self.index)

@@ -67,7 +67,7 @@ def indexes_from(program: FileProgram, start: Start, code: EditedProgram) -> lis
     index = 0
     for wanted in fixed:
         while index < code.end and _is_open(node := code.statements[index].node, start):
-            if ast.dump(node) not in known or (changed and _imports_hers(node, program)):
+            if ast.dump(node) not in known or (changed and _imports_user_module(node, program)):
                 again.append(index)
             index += 1
         if index == code.end or ast.dump(code.statements[index].node) != ast.dump(wanted):
@@ -82,7 +82,7 @@ def _is_open(node: ast.stmt, start: Start) -> bool:
     return isinstance(node, ImportStatement) or (is_definition and bound_by(node) <= start.open_code)
 
 
-def _imports_hers(node: ast.stmt, program: FileProgram) -> bool:
+def _imports_user_module(node: ast.stmt, program: FileProgram) -> bool:
     return isinstance(node, ast.ImportFrom) and node.module in program.modules
 
 

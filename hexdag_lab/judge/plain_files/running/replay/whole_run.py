@@ -118,7 +118,7 @@ class WholeRun(ProgramReplay):
 
     def on_own_function(self, call: OwnerCall) -> Any:
         """Note what a user-defined function saves."""
-        return self._models.calling_hers(call, self.index, partial(super().on_own_function, call))
+        return self._models.calling_user_function(call, self.index, partial(super().on_own_function, call))
 
     def fit_model(self, call: OwnerCall) -> Any:
         """Note a fit."""
@@ -150,7 +150,7 @@ class WholeRun(ProgramReplay):
         super().on_metric(call)
         if self.predicted is not before:
             self._scored_model = self._models.behind(call.arguments, tuple(self.calls))
-        if self.predicted is not None and self._is_her_metric(call):
+        if self.predicted is not None and self._is_main_metric(call):
             labels, _ = self._arguments_of(call)
             if labels.shape == self.fit.labels.shape and are_alike(labels, self.fit.labels):
                 self.ends_with_other_labels = not are_equal(labels, self.fit.labels)
@@ -192,12 +192,12 @@ class WholeRun(ProgramReplay):
         return why_not_saved(expected, describe_saves(self._models, scored), is_indirect=is_indirect)
 
     def _compare_models(self) -> None:
-        hers = self.program.model
-        if hers is None or self._scored_model is None:
+        original = self.program.model
+        if original is None or self._scored_model is None:
             return
         ours = self._scored_model.describe()
-        self.changed_inputs = describe_changed_inputs(hers.inputs, ours.inputs)
-        self.dropped = dropped_arguments(hers.arguments, ours.arguments)
+        self.changed_inputs = describe_changed_inputs(original.inputs, ours.inputs)
+        self.dropped = dropped_arguments(original.arguments, ours.arguments)
 
     def _follow(self, statement: CellStatement, names: Names) -> BaseException | None:
         self._later.index = self.code.statements.index(statement)

@@ -14,9 +14,9 @@ from __future__ import annotations
 
 from .backtest import BacktestSplitter
 from .by_call import CallSplitter
+from .by_splitter import FoldsSplitter, PairSplitter
 from .by_subscript import SubscriptSplitter
 from .given import GivenSplitter
-from .her_folds import FoldsSplitter, PairSplitter
 from .splitter import Splitter
 
 __all__ = ["SPLITTERS", "Splitter"]

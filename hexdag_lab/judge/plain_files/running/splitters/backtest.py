@@ -20,8 +20,8 @@ from hexdag_lab.judge.plain_files.rows.time_order import InTime, find_time
 from hexdag_lab.judge.plain_files.running.tracing.trace import RowSelection, SeenScore, Trace
 from hexdag_lab.judge.plain_files.running.tracing.turns import Turn, pack_rows
 
+from .by_splitter import MAX_BUNDLES
 from .deal import Deal, DealtBacktest, calls_of_windows, digest_rows
-from .her_folds import MAX_BUNDLES
 from .splitter import ScoredLabels, Splitter, all_labels, tables_of
 
 MIN_WINDOWS = 2  #: one for the holdout, and one for a fold
@@ -116,14 +116,14 @@ class BacktestSplitter(Splitter):
             rows=len(rows),
             places=np.flatnonzero(np.isin(rows, fold.scored)),
         )
-        return Deal(len(self.labels), fold.train, fold.scored, her_fold=self.turns[0].test, backtest=backtest)
+        return Deal(len(self.labels), fold.train, fold.scored, first_test_rows=self.turns[0].test, backtest=backtest)
 
     def describe(self, folds: int) -> str:
         """Say in one line how the file validates, and what a study makes of it."""
-        hers = f"split by time, in a backtest of {len(self.turns):,} windows"
+        validation = f"split by time, in a backtest of {len(self.turns):,} windows"
         if len(self.turns) > MAX_BUNDLES:
-            hers += f", in {MAX_BUNDLES} bundles with one fit each"
-        return f"{hers}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
+            validation += f", in {MAX_BUNDLES} bundles with one fit each"
+        return f"{validation}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
 
 
 def _turns_before(trace: Trace, clock: int) -> list[Turn]:

@@ -30,7 +30,7 @@ class DealtBacktest(NamedTuple):
 
 
 class Deal(NamedTuple):
-    """Where the rows are dealt, and which.
+    """Where the rows are dealt, and which. Stored studies have the name of this class, and its fields by position.
 
     Attributes:
         rows: The number of rows that the file divides. Whatever divides another number runs as it is written.
@@ -51,8 +51,8 @@ class Deal(NamedTuple):
     scored: RowNumbers
     options: Mapping[str, Any] = {}
     cuts: Mapping[int, Pair] = {}
-    pairs: Literal["hers", "once", "each"] = "hers"
-    her_fold: RowNumbers | None = None
+    pairs: Literal["hers", "once", "each"] = "hers"  # the original pairs; stored, so it keeps this spelling
+    first_test_rows: RowNumbers | None = None
     is_validation: bool = False
     swaps: Sequence[Pair] = ()
     twins: Sequence[tuple[ValuePath, ValuePath]] = ()

@@ -110,7 +110,7 @@ class CrossValidation(NamedTuple):
         model = copy.copy(self.estimator)
         if self.estimator is call.receiver and (isinstance(self.cv, Iterable) or hasattr(self.cv, "test_fold")):
             # The file's folds are numbers of all rows.
-            within = ([np.flatnonzero(np.isin(train, rows)) for rows in hers] for hers in splitter.split())
+            within = ([np.flatnonzero(np.isin(train, rows)) for rows in original] for original in splitter.split())
             model.cv = [sides for sides in within if all(map(len, sides))]
         model = clone(model)
         if is_search(model):
@@ -192,7 +192,7 @@ class FoldRepeat(NamedTuple):
         self.validation.fit_rows(self.site, model, pair[0]).run()
         return model
 
-    def her_score(self, pair: Pair) -> float:
+    def user_score(self, pair: Pair) -> float:
         """Return the metric that scikit-learn itself computes on a pair, with the user's scoring and `params`."""
         from sklearn.model_selection import GridSearchCV, cross_validate
 

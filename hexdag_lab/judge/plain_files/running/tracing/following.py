@@ -127,7 +127,7 @@ class CodeFollower(ScoreAssembler):
         if isinstance(function, type):
             if is_reader(package_of(function.__module__), function.__name__):
                 return self.on_read
-            is_followed = hasattr(function, "predict") or is_hers(inspect.getattr_static(function, "__init__"))
+            is_followed = hasattr(function, "predict") or is_user_function(inspect.getattr_static(function, "__init__"))
             return self.on_creation if is_followed else None
         if not inspect.isroutine(function):
             if is_module(function):
@@ -146,8 +146,8 @@ class CodeFollower(ScoreAssembler):
         module = getattr(function, "__module__", None) or ""
         if (handler := self._network_handler(module, name, receiver)) is not None:
             return handler
-        if is_hers(function):
-            return self._call_her_function
+        if is_user_function(function):
+            return self._call_user_function
         if (wait := wait_of(function, name)) is not None:
             return partial(self.on_wait, wait)
         return self.library_handler(module, name)
@@ -299,7 +299,7 @@ class CodeFollower(ScoreAssembler):
 
     # -- scores that call no metric of scikit-learn
 
-    def _call_her_function(self, call: OwnerCall) -> Any:
+    def _call_user_function(self, call: OwnerCall) -> Any:
         own = OwnCall.of(call.function, call.args, call.keywords)
         if own is None:
             return self.on_own_function(call)
@@ -434,7 +434,7 @@ def plain_options(options: Any) -> dict[str, Any]:
     return {name: value if isinstance(value, str | int | float) else True for name, value in given.items()}
 
 
-def is_hers(function: Any) -> bool:
+def is_user_function(function: Any) -> bool:
     """Return whether a function or method is instrumented user code."""
     return inspect.isroutine(function) and hooks.NAME in getattr(function, "__globals__", ())
 
@@ -447,15 +447,15 @@ def frames_above() -> Iterator[FrameType]:
         frame = frame.f_back
 
 
-def her_frames() -> list[FrameType]:
+def user_frames() -> list[FrameType]:
     """Return the frames of the user's code that lead to the present call, the outermost first."""
     return [frame for frame in frames_above() if hooks.NAME in frame.f_globals][::-1]
 
 
-def her_variables() -> dict[tuple[str, str], Any]:
+def user_variables() -> dict[tuple[str, str], Any]:
     """Return the variables of the user's code at the present call, by the function ("" for none) and their name."""
     scopes: list[tuple[str, Names]] = []
-    for frame in her_frames():
+    for frame in user_frames():
         scopes.append((frame.f_globals.get("__name__", "").replace("__main__", ""), frame.f_globals))
         if frame.f_code.co_name != "<module>":
             scopes.append((frame.f_code.co_name, dict(frame.f_locals)))

@@ -130,7 +130,7 @@ def _predictors(value: Any, depth: int) -> Iterator[Any]:
         for member in value[:MAX_ITEMS]:
             yield from _predictors(member, depth - 1)
     elif _predicts_labels(value):
-        members = (vars(value) if _is_plain_class_of_hers(value) else _parameters(value)).values()
+        members = (vars(value) if _is_plain_user_class(value) else _parameters(value)).values()
         inner = [predictor for member in members for predictor in _predictors(member, depth - 1)]
         yield from inner or [value]
 
@@ -141,7 +141,7 @@ def _predicts_labels(value: Any) -> bool:
     return hasattr(kind, "named_steps") or (hasattr(kind, "predict") and not hasattr(kind, "fit_predict"))
 
 
-def _is_plain_class_of_hers(value: Any) -> bool:
+def _is_plain_user_class(value: Any) -> bool:
     """The attributes of an estimator also have what it has fitted, such as a booster."""
     return is_own(type(value).__module__) and hasattr(value, "__dict__") and not hasattr(value, "get_params")
 

@@ -20,7 +20,7 @@ from hexdag_lab.core.dag.code.own_code import is_own
 from hexdag_lab.core.studies.plan_parts import ModelInput
 from hexdag_lab.judge.plain_files.rows.labels import Array, are_equal, as_array, length
 
-from .following import OwnerCall, her_variables
+from .following import OwnerCall, user_variables
 from .hooks import CallSite, is_in_loop
 from .model_description import InputSample, ModelDescription, arguments_of
 from .model_settings import Settings, describe_difference, settings_by_rounds, settings_of
@@ -231,7 +231,7 @@ class SeenModels:
             self.saves = [save for save in self.saves if save.target != target]
         self.note_saved_value(values, target, call.site, statement)
 
-    def calling_hers(self, call: OwnerCall, statement: int, run: Callable[[], Any]) -> Any:
+    def calling_user_function(self, call: OwnerCall, statement: int, run: Callable[[], Any]) -> Any:
         """Let `run` call a user's function. One named like a library's may save in a way that is not followed."""
         name = call.function.__name__
         before = self.saves[-1:]
@@ -343,7 +343,7 @@ def _estimators_in(value: Any, depth: int) -> Iterator[Any]:
 
 def _variable_of(estimator: Any, site: CallSite) -> str:
     """Of several variables, a caller's before a function's parameter, and then the one that the call names."""
-    variables = {key: value for key, value in her_variables().items() if not key[1].startswith("_")}
+    variables = {key: value for key, value in user_variables().items() if not key[1].startswith("_")}
     words = re.findall(r"\w+", site.text)
     # A reader knows a name by its outermost use, and not as the `obj` of some function that saves.
     outermost: dict[str, Any] = {}

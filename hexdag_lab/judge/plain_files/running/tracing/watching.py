@@ -117,8 +117,8 @@ class CallWatcher:
         """Wrap `train_test_split`."""
 
         def split(*arrays: Any, **options: Any) -> Any:
-            is_hers = self._thread == get_ident() and _caller(sys._getframe(1)) is not None
-            if self._on_split is None or not is_hers or not arrays:
+            is_user_call = self._thread == get_ident() and _caller(sys._getframe(1)) is not None
+            if self._on_split is None or not is_user_call or not arrays:
                 return function(*arrays, **options)
             tables = list(sys.modules["sklearn.utils"].indexable(*arrays))
             numbers = np.arange(length(tables[0]) or len(tables[0]))

@@ -46,12 +46,12 @@ def blocks_of(file: PlainFile) -> list[CodeBlock]:
 
 def _without_our_calls(file: PlainFile, statements: Sequence[CellStatement]) -> list[CellStatement]:
     cells = sort_cells(file.texts)
-    hers = []
+    user_statements = []
     for statement in statements:
         ours = cells[statement.cell if is_notebook(file.name) else 1].our_lines
         if statement.first not in ours and not has_no_effect(statement.node):
-            hers.append(statement)
-    return hers
+            user_statements.append(statement)
+    return user_statements
 
 
 def _is_import(statement: CellStatement) -> bool:

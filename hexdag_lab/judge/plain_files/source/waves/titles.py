@@ -73,9 +73,9 @@ def name_block(block: CodeBlock, heading: str, handed_on: Sequence[str]) -> tupl
     """Return its title, and a word for it. `handed_on` are its variables that lead on to the score."""
     if block.only_imports:
         return IMPORTS, IMPORTS
-    hers = masked_code(heading) or _first_comment(masked_code(block.text))
-    title = hers or _first_line(block)
-    word = hers if 0 < len(hers) <= MAX_WORD_LENGTH else _word_from_code(block, handed_on) or title
+    user_title = masked_code(heading) or _first_comment(masked_code(block.text))
+    title = user_title or _first_line(block)
+    word = user_title if 0 < len(user_title) <= MAX_WORD_LENGTH else _word_from_code(block, handed_on) or title
     return _shorten(title, MAX_TITLE_LENGTH), _shorten(word, MAX_WORD_LENGTH)
 
 

@@ -36,7 +36,7 @@ class FoldsSplitter(Splitter):
 
     options: dict[str, Any]
     is_call: bool
-    her_folds: int
+    fold_count: int
     first_fold: RowNumbers
     bundles: list[Fold]
 
@@ -87,7 +87,7 @@ class FoldsSplitter(Splitter):
             repeats=repeats,
             options=division.options,
             is_call=division.kind == "validation",
-            her_folds=len(pairs),
+            fold_count=len(pairs),
             first_fold=pairs[0][1],
             bundles=bundles,
         )
@@ -99,17 +99,17 @@ class FoldsSplitter(Splitter):
 
     def deal(self, fold: Fold) -> Deal:
         """Let the file's cross-validation have this fold alone."""
-        deal = Deal(len(self.labels), fold.train, fold.scored, self.options, her_fold=self.first_fold)
+        deal = Deal(len(self.labels), fold.train, fold.scored, self.options, first_test_rows=self.first_fold)
         if self.is_call:
             return deal._replace(is_validation=True)
         return deal._replace(pairs="once")
 
     def describe(self, folds: int) -> str:
         """Say in one line how the file validates, and what a study makes of it."""
-        hers = f"{self.her_folds:,} folds{self.arrangement.qualifier}"
-        if self.her_folds > MAX_BUNDLES:
-            hers += f", in {MAX_BUNDLES} bundles"
-        return f"{hers}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
+        validation = f"{self.fold_count:,} folds{self.arrangement.qualifier}"
+        if self.fold_count > MAX_BUNDLES:
+            validation += f", in {MAX_BUNDLES} bundles"
+        return f"{validation}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
 
 
 @dataclass(kw_only=True)

@@ -24,18 +24,18 @@ REPRODUCED = passed("your_number", "The score was computed again, and is the sam
 class OtherNumber(NamedTuple):
     """The score, what the study's scorer gives in its place (NaN if it fails), and whether weights may be why."""
 
-    hers: float
+    user_score: float
     ours: float
     has_weights: bool
 
     def finding(self, metric: str) -> Finding:
         """Return what the plan says of it."""
         if isfinite(self.ours):
-            hers, ours = rounded_pair(self.hers, self.ours, None)
+            user_score, ours = rounded_pair(self.user_score, self.ours, None)
         else:
-            hers, _ = rounded_pair(self.hers, self.hers, None)
+            user_score, _ = rounded_pair(self.user_score, self.user_score, None)
             ours = "no number"
-        text = f"Your code computes {hers}, but {metric} of the same predictions gives {ours}"
+        text = f"Your code computes {user_score}, but {metric} of the same predictions gives {ours}"
         fix = "add a score that calls a metric on the test labels and the predictions, or name one with scoring="
         if self.has_weights:
             text += ", since a study cannot weight the scored rows"
@@ -56,9 +56,9 @@ def other_number(score: ScoreCandidate) -> OtherNumber | None:
     return None if ours is None else OtherNumber(score.value, ours, has_weights)
 
 
-def are_close(hers: float, ours: float) -> bool:
+def are_close(user_score: float, ours: float) -> bool:
     """Return whether two scores differ only by rounding."""
-    return isclose(hers, ours, rel_tol=TOLERANCE, abs_tol=NEGLIGIBLE)
+    return isclose(user_score, ours, rel_tol=TOLERANCE, abs_tol=NEGLIGIBLE)
 
 
 def _of_calls(score: ScoreCandidate) -> float | None:
@@ -86,6 +86,6 @@ def _of_folds(seen: SeenScore, metric: MetricFunction) -> float | None:
         return None
     # A model without a seed scores otherwise each time, so the file's call gets the same random numbers.
     restore_generators(before)
-    if are_close(seen.call.units.convert(repeat.her_score(pairs[-1])), ours):
+    if are_close(seen.call.units.convert(repeat.user_score(pairs[-1])), ours):
         return None
     return mean([*map(score_fold, pairs[:-1]), ours])

@@ -123,7 +123,7 @@ def test_the_review_names_what_a_change_drops_and_needs(lab):
 
 
 @pytest.mark.slow
-def test_the_built_in_agents_keep_her_model_and_its_inputs(lab):
+def test_the_built_in_agents_keep_the_users_model_and_its_inputs(lab):
     Path("job.py").write_text(SCRIPT.replace("alpha=30, fit_intercept=False", "alpha=3000"))
     study = hx.improve("job.py", lab=lab, goal="be kind", keep_model=True, experiments=2, folds=1, repeats=1)
     study.wait()
