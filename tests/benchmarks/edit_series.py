@@ -36,7 +36,7 @@ from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
 from hexdag_lab.judge.plain_files.judging.comparison.verdict import PairedScores, judge
 from hexdag_lab.judge.plain_files.judging.folds.preparation import FOLDS
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold, keep_rare_rows
 from tests.benchmarks.page import publish
 
 MAX_FRESH_ROWS = 8000
@@ -255,7 +255,7 @@ class Series:
         names = {"df": self._rows[: self._table.rows].copy()}
         exec(self._table.script(kept).replace(READ, "").partition(SPLIT)[0], names)
         labels = names["y"].to_numpy()
-        independent = Arrangement()
+        independent = CVStrategy()
         folds = independent.folds(Fold(self._train, self._test), labels, FOLDS)
         folds = [keep_rare_rows(fold, [names["X"], names["y"]], labels, independent) for fold in folds]
         return pd.concat(pd.Series(self._losses(kept, fold.train, fold.scored), fold.scored) for fold in folds)

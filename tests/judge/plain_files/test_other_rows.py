@@ -7,7 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.judge.plain_files.judging.comparison.other_rows import match_rows, with_lost_rows
 from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import PredictedRows, ScoredRun, SplitRecord
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from tests.depth import either
 from tests.judge.plain_files.edit_table import ADD_C, below, instead
 from tests.judge.plain_files.edited_files import (

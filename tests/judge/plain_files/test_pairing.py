@@ -127,7 +127,7 @@ def test_of_several_changed_lines_the_one_about_the_evaluation_is_named(aspect, 
 def test_a_fold_of_one_row_has_no_order_in_time():
     rows = np.arange(5)
     leave_one_out = SplitRows(AMOUNTS[rows], [], list(rows[:, None]))
-    finder = SimpleNamespace(split=leave_one_out, scored=rows, folds=rows, arrangement=None)
+    finder = SimpleNamespace(split=leave_one_out, scored=rows, folds=rows, cv_strategy=None)
     assert ProbedRows(finder, 4).times(rows) is None
 
 

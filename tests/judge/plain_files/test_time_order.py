@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold, keep_rare_rows
 from hexdag_lab.judge.plain_files.rows.time_order import InTime, as_times, find_time, longer_season
 from hexdag_lab.scores.comparison import compared
 from hexdag_lab.scores.score import ordered_score
@@ -43,7 +43,7 @@ def test_a_gain_that_drifts_over_the_period_has_three_times_the_interval_of_eigh
 
 def test_a_rare_label_moves_to_the_training_side_unless_it_lies_in_the_future():
     labels, fold = np.array([0, 1] * 20 + [2]), Fold(np.arange(20), np.arange(20, 41))
-    assert keep_rare_rows(fold, [], labels, Arrangement()).train.tolist() == [*range(20), 40]
+    assert keep_rare_rows(fold, [], labels, CVStrategy()).train.tolist() == [*range(20), 40]
     assert keep_rare_rows(fold, [], labels, InTime(np.arange(41))) is fold
 
 

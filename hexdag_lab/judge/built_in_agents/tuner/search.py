@@ -75,7 +75,9 @@ def _waiting_starts(
         has_failed = bool(attempts) and all(past.has_failed for past in attempts) and not is_retry
         if not has_failed and not (model in lagging and _has_come_again(attempts)):
             tried = [past.candidate for past in attempts if not past.is_earlier]
-            waiting[model] = [start for start in _openings(space, model, attempts) if is_retry or start not in tried]
+            waiting[model] = [
+                start for start in _first_candidates(space, model, attempts) if is_retry or start not in tried
+            ]
     unchanged = space.unchanged()
     is_new = {
         model: all(past.is_earlier or past.candidate == unchanged for past in attempts)
@@ -124,7 +126,7 @@ def _has_come_again(attempts: Sequence[Attempted]) -> bool:
     return any(candidates.count(candidate) > 1 for candidate in candidates)
 
 
-def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
+def _first_candidates(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
     """What a model gets before any is tuned. New features may favor another kind, so each comes again."""
     starts = space.starts(model)
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]

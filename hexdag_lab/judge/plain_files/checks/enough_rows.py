@@ -31,7 +31,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     if checked.chosen is not None:
         splitter = checked.chosen.splitter
         deciding = len(splitter.holdout.scored)
-        if deciding < TOO_FEW_ROWS and not splitter.arrangement.is_ordered and not measured.is_perfect:
+        if deciding < TOO_FEW_ROWS and not splitter.cv_strategy.is_ordered and not measured.is_perfect:
             text = f"Only {deciding} test rows decide, so expect an unclear verdict"
             if measured.uncertainty is not None:
                 text += f": a gain below about {_spell_gain(measured)} cannot show"

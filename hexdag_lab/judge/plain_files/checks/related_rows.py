@@ -15,7 +15,7 @@ from hexdag_lab.core.evidence.finding import Finding, caution, passed
 from hexdag_lab.judge.plain_files.facts.checked_run import CheckedRun
 from hexdag_lab.judge.plain_files.facts.run_rows import rows_of, split_moment
 from hexdag_lab.judge.plain_files.facts.sides import Sides
-from hexdag_lab.judge.plain_files.rows.arrangement import ID_NAME
+from hexdag_lab.judge.plain_files.rows.cv_strategy import ID_NAME
 from hexdag_lab.judge.plain_files.rows.explained import (
     MAX_CATEGORIES,
     MAX_EXPLAINED,
@@ -60,8 +60,8 @@ def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
         return
     splitter = checked.chosen.splitter
     place = checked.locate(splitter.moment.site)
-    groups = splitter.arrangement.groups(splitter.holdout.scored)
-    if groups is not None and not splitter.arrangement.is_ordered and len(set(groups)) == len(groups):
+    groups = splitter.cv_strategy.groups(splitter.holdout.scored)
+    if groups is not None and not splitter.cv_strategy.is_ordered and len(set(groups)) == len(groups):
         text = "Each group has only one row, so the split keeps nothing together. Do some rows belong together?"
         yield (
             caution("related_rows", text, "if so, group them by the column that says it")
@@ -70,7 +70,7 @@ def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
         )
     names = [division.name for division in checked.trace.divisions]
     stricter = [name for name in names if "Group" in name or "Time" in name]
-    if stricter and not splitter.arrangement.qualifier:
+    if stricter and not splitter.cv_strategy.qualifier:
         new = "new groups" if "Group" in stricter[0] else "a later period"
         text = f"The file also uses {stricter[0]}, but not for this score. Do you predict for {new}?"
         advice = f"if so, take the test rows with {stricter[0]} too"
@@ -111,7 +111,7 @@ def _sorted_rows(checked: CheckedRun, sides: Sides) -> Finding:
 
 def _telling_ids(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     train, test = sides.train, sides.test
-    if checked.chosen is not None and checked.chosen.splitter.arrangement.qualifier:
+    if checked.chosen is not None and checked.chosen.splitter.cv_strategy.qualifier:
         return
     for name, column in train.columns.items():
         if name in train.label_names or name not in test.columns or column.dtype.kind not in "iuO":

@@ -136,7 +136,7 @@ def _jackknife(evaluation: SeenEvaluation, scoring: Scoring, predictions: Array)
     labels = scoring.labels[rows]
     groups = _groups_of(evaluation)
     with suppress(SchemaError):  # such as missing labels, or weights for exactly the user's rows
-        if groups is not None and evaluation.candidate and evaluation.candidate.splitter.arrangement.is_ordered:
+        if groups is not None and evaluation.candidate and evaluation.candidate.splitter.cv_strategy.is_ordered:
             measured = ordered_score(scoring.metric, labels, predictions[rows], groups[rows], scoring.best)
         else:
             units = np.arange(len(rows)) if groups is None else groups[rows]
@@ -156,7 +156,7 @@ def _groups_of(evaluation: SeenEvaluation) -> Array | None:
     if evaluation.candidate is None:
         return None
     splitter = evaluation.candidate.splitter
-    groups = splitter.arrangement.groups(np.concatenate(splitter.scored_rows()))
+    groups = splitter.cv_strategy.groups(np.concatenate(splitter.scored_rows()))
     return groups if groups is not None and len(groups) == len(evaluation.labels) else None
 
 

@@ -37,11 +37,11 @@ def other_level(labels: Array, entropy: np.random.Generator) -> RowNumbers:
     """Return for each row whose label it shows. A shuffle would keep their mean, so low labels become common."""
     codes = codes_of(labels)
     chances = (1 - codes / (codes.max() + 1)) ** 3
-    donors = entropy.choice(len(codes), len(codes), p=chances / chances.sum())
+    label_sources = entropy.choice(len(codes), len(codes), p=chances / chances.sum())
     firsts = np.unique(codes, return_index=True)[1]
     if len(firsts) < len(codes) / 2:  # each class stays, since the metric may need them all
-        donors[firsts] = firsts
-    return donors
+        label_sources[firsts] = firsts
+    return label_sources
 
 
 def replace_labels(tables: Iterable[Any], scored: RowNumbers, old: Array, new: Array) -> None:
@@ -49,10 +49,10 @@ def replace_labels(tables: Iterable[Any], scored: RowNumbers, old: Array, new: A
 
     The new ones are drawn from the old ones, so a column can keep its own form of them, such as words or amounts."""
     codes = codes_of(np.concatenate([old, new]))
-    donors = np.unique(codes, return_index=True)[1][codes[len(old) :]]
+    label_sources = np.unique(codes, return_index=True)[1][codes[len(old) :]]
     for table, column in _label_columns(tables, scored, old):
         values = read_column(table, column)
-        values[scored] = values[scored][donors]
+        values[scored] = values[scored][label_sources]
         write_column(table, column, values)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from hexdag_lab.core.evidence.finding import Finding, failed, passed
-from hexdag_lab.judge.plain_files.rows.arrangement import ID_NAME
+from hexdag_lab.judge.plain_files.rows.cv_strategy import ID_NAME
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers
 from hexdag_lab.judge.plain_files.rows.tables import column_names, read_column, write_column
 

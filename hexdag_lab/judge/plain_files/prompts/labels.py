@@ -120,7 +120,7 @@ def _known_early(
     return known
 
 
-def choose_donors(label: LabelField, scored: Iterable[str]) -> dict[str, str]:
+def choose_label_sources(label: LabelField, scored: Iterable[str]) -> dict[str, str]:
     """Return for some rows another row, whose label they show instead.
 
     The first row with each label keeps it, since a prompt may list the labels as they come."""
@@ -132,15 +132,17 @@ def choose_donors(label: LabelField, scored: Iterable[str]) -> dict[str, str]:
             firsts.setdefault(label.values[text], text)
     are_classes = len(firsts) <= len(rows) / 2
     random = Random(0)
-    donors = {}
+    label_sources = {}
     for text in rows:
-        others = [donor for value, donor in firsts.items() if value != label.values[text]]
+        others = [source for value, source in firsts.items() if value != label.values[text]]
         if others and not (are_classes and firsts[label.values[text]] == text):
-            donors[text] = random.choice(others)
+            label_sources[text] = random.choice(others)
     # Statements are compared by the values that they see, in any order. Two classes may just have swapped.
-    if donors and Counter(map(label.values.get, donors)) == Counter(map(label.values.get, donors.values())):
-        donors.popitem()
-    return donors
+    if label_sources and Counter(map(label.values.get, label_sources)) == Counter(
+        map(label.values.get, label_sources.values())
+    ):
+        label_sources.popitem()
+    return label_sources
 
 
 def tell_each_other(label: LabelField, other: LabelField) -> bool:
@@ -157,7 +159,7 @@ class LabelFalsifier:
     what is read anew gets a false label.
 
     Args:
-        donors: As `choose_donors` gives them.
+        label_sources: As `choose_label_sources` gives them.
         others: The fields that stay as they are, even where one has the text of the label, as the right option does.
         is_delayed: Whether to begin only at the first call, because the true labels choose the rows.
     """
@@ -165,14 +167,14 @@ class LabelFalsifier:
     def __init__(
         self,
         fields: Sequence[LabelField],
-        donors: Mapping[str, str],
+        label_sources: Mapping[str, str],
         *,
         others: Sequence[LabelField] = (),
         is_delayed: bool = False,
     ) -> None:
         self._others = others
         self._fields = fields
-        self._donors = donors
+        self._label_sources = label_sources
         self._asked: set[str] = set()
         self._waiting: list[Any] | None = [] if is_delayed else None
         self._done: dict[int, tuple[Any, int]] = {}
@@ -185,7 +187,7 @@ class LabelFalsifier:
         self._lengths = set(map(len, self._columns))
 
     def _false_column(self, found: LabelField, order: Sequence[Scalar]) -> list[Scalar]:
-        return [found.values.get(self._donors.get(str(text), str(text))) for text in order]
+        return [found.values.get(self._label_sources.get(str(text), str(text))) for text in order]
 
     def note_asked(self, inputs: Collection[str]) -> None:
         """Learn that a call about some rows is made."""
@@ -212,7 +214,7 @@ class LabelFalsifier:
             if self._first_new(value, value.size) < value.size:
                 self._falsify_frame(value, is_read)
             return value
-        inputs = {item for item in read_record(value).values() if isinstance(item, str) and item in self._donors}
+        inputs = {item for item in read_record(value).values() if isinstance(item, str) and item in self._label_sources}
         if len(inputs) == 1 and (replaced := self._falsify_record(value, min(inputs), is_read)) is not value:
             return replaced
         if isinstance(value, list | tuple | pd.Series | np.ndarray | dict):
@@ -231,7 +233,7 @@ class LabelFalsifier:
             return items
         if isinstance(items, dict):
             for key, item in list(items.items())[start:]:
-                is_lookup = isinstance(key, str) and key in self._donors and (is_read or key not in self._asked)
+                is_lookup = isinstance(key, str) and key in self._label_sources and (is_read or key not in self._asked)
                 items[key] = self._replace(item, key, None) if is_lookup else self._falsify(item, is_read, depth - 1)
             return items
         if len(items) in self._lengths and (is_read or not self._asked):
@@ -267,7 +269,7 @@ class LabelFalsifier:
             is_copy = isinstance(true, str) and not only_named and not self._is_other_field(value, text, key)
             is_label = key in found.keys or is_copy
             if is_label and as_scalar(value) == true and value != text:
-                return found.values.get(self._donors[text])
+                return found.values.get(self._label_sources[text])
         return value
 
     def _is_other_field(self, value: Any, text: str, key: Any) -> bool:
@@ -276,13 +278,13 @@ class LabelFalsifier:
 
     def _falsify_frame(self, frame: pd.DataFrame, is_read: bool) -> None:
         texts = (column for _, column in frame.items() if column.dtype.kind in "OT")
-        inputs = max(texts, key=lambda column: column.isin(self._donors).sum(), default=None)
+        inputs = max(texts, key=lambda column: column.isin(self._label_sources).sum(), default=None)
         if inputs is None:
             return
         rows = [
             (position, text)
             for position, text in enumerate(inputs.tolist())
-            if isinstance(text, str) and text in self._donors and (is_read or text not in self._asked)
+            if isinstance(text, str) and text in self._label_sources and (is_read or text not in self._asked)
         ]
         for number, name in enumerate(frame.columns):
             if rows and any(name in found.keys for found in self._fields):

@@ -13,7 +13,7 @@ from hexdag_lab.model_calls.texts import CallTexts
 from .alignment import AlignedScore, find_predictions
 from .calls import RecordedCall, by_digest
 from .grader import find_reached
-from .labels import LabelFalsifier, LabelField, choose_donors, tell_each_other
+from .labels import LabelFalsifier, LabelField, choose_label_sources, tell_each_other
 from .recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from .row_map import RowMap
 from .sites import CodePosition, CodeStatement
@@ -93,11 +93,11 @@ class _FieldTrial:
         fields = [other for other, _ in score.fields if other is not label]
         self._fields = [label, *(other for other in fields if tell_each_other(label, other))]
         self._others = [other for other in fields if other not in self._fields]
-        self._donors = choose_donors(label, score.rows)
+        self._label_sources = choose_label_sources(label, score.rows)
 
     def run(self, *, keeps_answers: bool = False) -> ReplayProbe:
         for is_delayed in (False, True):
-            falsifier = LabelFalsifier(self._fields, self._donors, others=self._others, is_delayed=is_delayed)
+            falsifier = LabelFalsifier(self._fields, self._label_sources, others=self._others, is_delayed=is_delayed)
             result = _ProbeRun(self._rows, falsifier, keeps_answers=keeps_answers).run(self._replay, self._max_rows)
             if not result.has_other_rows:  # it has with a sample of ten rows for each label
                 break
@@ -140,7 +140,7 @@ class _FieldTrial:
         again = self.run(keeps_answers=True).tracer
         lost = (_marks_at(rows, rows.tracer, site) - _marks_at(rows, again, site) for site in score.column.sites)
         right = [text for text, is_right in zip(score.rows, self._are_right(), strict=True) if is_right]
-        falsified = sum(text in self._donors for text in right)
+        falsified = sum(text in self._label_sources for text in right)
         return max(marks.total() for marks in lost) >= max(1, MIN_TURNED_SHARE * falsified)
 
 

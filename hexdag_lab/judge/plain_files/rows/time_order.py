@@ -13,7 +13,7 @@ import pandas as pd
 
 from hexdag_lab.scores.score import BLOCKS
 
-from .arrangement import Arrangement, Fold, named_columns, ranks_of
+from .cv_strategy import CVStrategy, Fold, named_columns, ranks_of
 from .labels import Array, RowNumbers, codes_of
 
 TIME_NAME = re.compile(
@@ -31,7 +31,7 @@ MIN_SEASON_SHARE = 0.1  #: of the labels' variance
 MIN_SEASON_PEAK = 25  #: times the power of the periods around it
 
 
-class InTime(Arrangement):
+class InTime(CVStrategy):
     """Rows with a time each. Several may have the same, and make one *period*; a *position* counts sorted rows."""
 
     is_ordered = True
@@ -106,10 +106,10 @@ class InTime(Arrangement):
         n_blocks = min(BLOCKS, len(rows))
         return ranks_of(self._position[rows]) * n_blocks // len(rows)
 
-    def hide(self, donors: RowNumbers, fold: Fold, entropy: np.random.Generator) -> None:
+    def hide(self, label_sources: RowNumbers, fold: Fold, entropy: np.random.Generator) -> None:
         """Draw all labels from the fold's start onwards from its training rows. A shuffle would keep their level."""
         later = self._order[self.start_of(fold.scored) :]
-        donors[later] = entropy.choice(fold.train, len(later))
+        label_sources[later] = entropy.choice(fold.train, len(later))
 
     def beginnings(self, holdout: Fold, labels: Array, *, has_lags: bool = False) -> list[Fold]:
         """Return the first half. Tomorrow's lag shows only at the last row, so classes get several such ends.

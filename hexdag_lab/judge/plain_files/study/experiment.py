@@ -125,8 +125,8 @@ class FileExperiment:
         """Return what the change predicts if the split gives test labels with another mean, or that this fails."""
         if not fit.deal.cuts or self._given.table.is_ordered:  # there, the hidden labels have another mean anyway
             return {}
-        donors = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
-        fit = fit._replace(labels=fit.labels[donors], in_table=fit.labels)
+        label_sources = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
+        fit = fit._replace(labels=fit.labels[label_sources], in_table=fit.labels)
         try:
             changed = self._predict(start, fit).predictions
         except Exception:  # the code fails, or those labels do not reach its metric

@@ -20,7 +20,7 @@ from hexdag_lab.judge.plain_files.judging.version_runs.scored_run import (
     ScoredRun,
     SplitRecord,
 )
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, are_equal
 from hexdag_lab.judge.plain_files.rows.rows import are_among, combined
 

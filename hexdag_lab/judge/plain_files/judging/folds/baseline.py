@@ -13,7 +13,7 @@ import numpy as np
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.runs.sandbox import Denial, describe_denials, fix_for_denials
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, determines
 from hexdag_lab.judge.plain_files.rows.tables import column_names, tables_in
 from hexdag_lab.judge.plain_files.rows.time_order import InTime
@@ -28,7 +28,7 @@ from hexdag_lab.judge.plain_files.running.tracing.following import user_variable
 from hexdag_lab.judge.plain_files.source.cells import CellStatement
 from hexdag_lab.worker.failures import message_of
 
-from .openings import LabelOpening
+from .hiding_points import HidingPoint
 
 _ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)
 Variables = dict[tuple[str, str], Any]
@@ -151,7 +151,7 @@ class Baseline:
         self.root = root
         self.splitter = first.splitter
         self.last_run: BaselineRun | None = None
-        self.true_donors = np.arange(len(first.splitter.labels))
+        self.true_label_sources = np.arange(len(first.splitter.labels))
         self._entropy = np.random.Generator(np.random.PCG64())  # a known shuffle could be undone
 
     def release_last_run(self) -> None:
@@ -159,39 +159,39 @@ class Baseline:
         if self.last_run is not None:
             self.last_run.release()
 
-    def hide(self, fold: Fold, donors: RowNumbers | None = None) -> RowNumbers:
+    def hide(self, fold: Fold, label_sources: RowNumbers | None = None) -> RowNumbers:
         """Return for each row whose label it shows, once those of a fold are hidden too."""
         labels = self.splitter.labels
-        hidden = (self.true_donors if donors is None else donors).copy()
+        hidden = (self.true_label_sources if label_sources is None else label_sources).copy()
         for _ in range(20):  # with few rows, a shuffle may change nothing
-            self.splitter.arrangement.hide(hidden, fold, self._entropy)
+            self.splitter.cv_strategy.hide(hidden, fold, self._entropy)
             if not determines(labels[fold.scored], labels[hidden[fold.scored]]):
                 break
         return hidden
 
-    def fit(self, fold: Fold, donors: RowNumbers, *openings: LabelOpening) -> DealtFit:
+    def fit(self, fold: Fold, label_sources: RowNumbers, *points: HidingPoint) -> DealtFit:
         """Return a fit whose labels are still those of the split, in whichever encoding the metric gets them."""
-        patches = {opening.start.statement: opening.layout.patches(donors) for opening in openings}
-        fit = DealtFit(self.splitter.deal(fold), self.splitter.labels[donors[fold.scored]], patches)
+        patches = {point.start.statement: point.layout.patches(label_sources) for point in points}
+        fit = DealtFit(self.splitter.deal(fold), self.splitter.labels[label_sources[fold.scored]], patches)
         # On the true labels, the lags need no help, and a change of what they use has to show.
-        if not openings or np.array_equal(donors, self.true_donors):
+        if not points or np.array_equal(label_sources, self.true_label_sources):
             return fit
-        return fit._replace(lags=self._lags_in(openings[0], fold.scored))
+        return fit._replace(lags=self._lags_in(points[0], fold.scored))
 
-    def _lags_in(self, opening: LabelOpening, rows: RowNumbers) -> list[LagPatch]:
-        order = self.splitter.arrangement
+    def _lags_in(self, point: HidingPoint, rows: RowNumbers) -> list[LagPatch]:
+        order = self.splitter.cv_strategy
         if not isinstance(order, InTime):
             return []
-        return [lag.patch(order.periods_of(rows)) for lag in opening.lags]
+        return [lag.patch(order.periods_of(rows)) for lag in point.lags]
 
     def run(
-        self, opening: LabelOpening, fold: Fold, donors: RowNumbers, future: RowNumbers | None = None
+        self, point: HidingPoint, fold: Fold, label_sources: RowNumbers, future: RowNumbers | None = None
     ) -> BaselineRun:
         """Run the user's code on a fold."""
-        fit = self.fit(fold, donors, opening)
+        fit = self.fit(fold, label_sources, point)
         if future is not None:
-            fit = fit._replace(future=future, lags=self._lags_in(opening, np.setdiff1d(fold.scored, future)))
-        run = BaselineRun(self, opening.start._replace(rows=opening.layout.rows), fit)
+            fit = fit._replace(future=future, lags=self._lags_in(point, np.setdiff1d(fold.scored, future)))
+        run = BaselineRun(self, point.start._replace(rows=point.layout.rows), fit)
         run.run()
         return run
 

@@ -24,7 +24,7 @@ from hexdag_lab.judge.plain_files.running.replay.program import FileProgram
 from hexdag_lab.judge.plain_files.running.replay.scheduling import bodies_of
 from hexdag_lab.judge.plain_files.running.tracing.hooks import CallSite
 
-from .openings import LabelOpening
+from .hiding_points import HidingPoint
 
 
 class ChangeableCode:
@@ -37,19 +37,19 @@ class ChangeableCode:
         lags: The lags of the label, which must stay although the code around them may change.
     """
 
-    def __init__(self, first: FirstRun, program: FileProgram, opening: LabelOpening) -> None:
+    def __init__(self, first: FirstRun, program: FileProgram, point: HidingPoint) -> None:
         self._first = first
         self._file = first.request.file
-        self._start = opening.start
-        self._table = opening.table
+        self._start = point.start
+        self._table = point.table
         self._modules = {module.path: module for module in program.modules.values()}
         self._code = program.edit({}, {})
         self._bodies = bodies_of(self._code)
         self._feeding = leading_to(self._bodies[""], first.score.statement)
         #: from where on the code has hidden labels
-        self._moment = opening.table.moment if opening.table else first.splitter.moment
+        self._moment = point.table.moment if point.table else first.splitter.moment
         self.frozen = list(self._frozen_code())
-        self.lags = code_of_lags([lag.key for lag in opening.lags], self._bodies)
+        self.lags = code_of_lags([lag.key for lag in point.lags], self._bodies)
         self._live = self._live_functions()
         self._indexes = self._changeable_statements()
         self.texts = self._asked_texts(*first.request.cells) if first.request.cells else self._texts(self._indexes)

@@ -31,7 +31,7 @@ from hexdag_lab.judge.plain_files.running.replay.partial_runs import ColumnProbe
 from hexdag_lab.judge.plain_files.running.tracing.models import describe_input
 
 from .baseline import Baseline
-from .survey import SurveyResult
+from .point_search import ChosenPoint
 
 MAX_ROWS = 4_000
 MIN_RISING_SHARE = 0.8
@@ -51,8 +51,8 @@ class _SampledColumn(NamedTuple):
     positions: RowNumbers
 
 
-class ColumnSurvey:
-    """The columns of the tables of an opening. Only training rows are looked at.
+class ColumnRoles:
+    """The columns of the tables at a hiding point. Only training rows are looked at.
 
     Attributes:
         hidden: The unused columns that tell the label, unless the user allows them, and those that the user hides.
@@ -61,12 +61,12 @@ class ColumnSurvey:
         model_input: What the last step of the model is fitted on; None if that was not seen.
     """
 
-    def __init__(self, baseline: Baseline, survey: SurveyResult) -> None:
+    def __init__(self, baseline: Baseline, chosen: ChosenPoint) -> None:
         self._baseline = baseline
-        self._survey = survey
+        self._chosen = chosen
         self._splitter = baseline.splitter
         self._request = baseline.first.request
-        self._labels = {hidden.name for hidden in survey.opening.layout.columns}
+        self._labels = {hidden.name for hidden in chosen.point.layout.columns}
         self._columns = self._read_columns()
         self._targets = as_targets(self._splitter.labels[self._splitter.holdout.train])
         self.hidden: list[str] = []
@@ -78,14 +78,14 @@ class ColumnSurvey:
         self._check_hidden()
 
     def _read_columns(self) -> dict[str, _SampledColumn]:
-        opening = self._survey.opening
+        point = self._chosen.point
         train = self._splitter.holdout.train
         sample = np.unique(np.linspace(0, len(train) - 1, MAX_ROWS).astype(int))
         columns: dict[str, _SampledColumn] = {}
-        own_first = sorted(opening.layout.rows, key=lambda path: opening.table is None or path[0] != opening.table.key)
+        own_first = sorted(point.layout.rows, key=lambda path: point.table is None or path[0] != point.table.key)
         for path in own_first:
-            table = opening.tables[path]
-            _, at, positions = np.intersect1d(opening.layout.rows[path], train[sample], return_indices=True)
+            table = point.tables[path]
+            _, at, positions = np.intersect1d(point.layout.rows[path], train[sample], return_indices=True)
             if len(at) < 2:
                 continue
             order = positions.argsort()
@@ -101,7 +101,7 @@ class ColumnSurvey:
             if name in self._labels:
                 text = f"the column {name} has the labels themselves, so it stays hidden"
                 raise Refused(text, rule="may-change", fix="leave it out of the allowed columns")
-            if name not in self._columns and self._survey.opening.table is not None:
+            if name not in self._columns and self._chosen.point.table is not None:
                 raise self._no_column(name, "allow")
 
     def _check_hidden(self) -> None:
@@ -118,11 +118,11 @@ class ColumnSurvey:
         return Refused(f"the table has no column {name!r} to {action}", rule="may-change", fix=fix)
 
     def _sort(self) -> None:
-        baseline, survey = self._baseline, self._survey
+        baseline, chosen = self._baseline, self._chosen
         names = [name for name in self._columns if name not in self._labels]
-        fit = survey.run.fit._replace(labels=survey.predicted.labels)
-        number = survey.predicted.fit_number
-        probe = ColumnProbe(baseline.program, survey.run.code, survey.run.start, fit, baseline.root, number)
+        fit = chosen.run.fit._replace(labels=chosen.predicted.labels)
+        number = chosen.predicted.fit_number
+        probe = ColumnProbe(baseline.program, chosen.run.code, chosen.run.start, fit, baseline.root, number)
         if probe.unshuffled.features is not None:
             self.model_input = describe_input(probe.unshuffled.features, None, ())
         plainly_used = self._plainly_used(probe.unshuffled.features) if names else set()
@@ -132,7 +132,7 @@ class ColumnSurvey:
         # These get all the time that they need: one that is missed would be a leak.
         self.hidden = probe.unused_among(telling)
         self.telling = [name for name in telling if name not in self.hidden]
-        if survey.opening.table is not None:
+        if chosen.point.table is not None:
             rest = [name for name in names if name not in telling]
             self.unused = probe.unused_among(rest, time.monotonic() + PROBING_SECONDS)
 
@@ -161,7 +161,7 @@ class ColumnSurvey:
     def _tells(self, name: str) -> bool:
         column = self._columns[name]
         values = column.values
-        order = self._splitter.arrangement
+        order = self._splitter.cv_strategy
         if isinstance(order, InTime):
             blocks = order.groups(self._splitter.holdout.train[column.positions])
             if _is_calendar(values.iloc[blocks.argsort(kind="stable")]):
@@ -175,13 +175,13 @@ class ColumnSurvey:
 
     def _halves(self, column: _SampledColumn) -> Array:
         """Which rows test what the others have taught. Groups stay together, or a patient's id would tell."""
-        groups = self._splitter.arrangement.groups(self._splitter.holdout.train[column.positions])
+        groups = self._splitter.cv_strategy.groups(self._splitter.holdout.train[column.positions])
         units = np.arange(len(column.positions)) if groups is None else codes_of(groups)
         return np.asarray(units % 2, bool)
 
     def table_columns(self) -> tuple[TableColumn, ...]:
         """Return the columns for the plan; none without a table."""
-        if self._survey.opening.table is None:
+        if self._chosen.point.table is None:
             return ()
         roles: dict[str, ColumnRole] = dict.fromkeys(self.unused, "unused")
         roles.update(dict.fromkeys(self.hidden, "hidden"))
@@ -191,12 +191,12 @@ class ColumnSurvey:
 
     def _can_be_reached(self, name: str) -> bool:
         """The function that makes the table is frozen, so a column that it drops is gone, unless a variable has it."""
-        opening = self._survey.opening
-        if opening.table is None or not opening.table.is_own or name in self._survey.run.column_names:
+        point = self._chosen.point
+        if point.table is None or not point.table.is_own or name in self._chosen.run.column_names:
             return True
         results = self._baseline.first.results
-        later = {result.key for result in results if result.moment.clock >= opening.table.moment.clock}
-        return any(name in column_names(table) for path, table in opening.tables.items() if path[0] in later)
+        later = {result.key for result in results if result.moment.clock >= point.table.moment.clock}
+        return any(name in column_names(table) for path, table in point.tables.items() if path[0] in later)
 
     def findings(self) -> Iterator[Finding]:
         """Yield what the user should know of the columns."""

@@ -65,24 +65,24 @@ class LabelLayout(NamedTuple):
         ]
         return self._replace(columns=[*self.columns, *more])
 
-    def patches(self, donors: RowNumbers) -> list[ColumnPatch]:
-        """Return the columns in which each row shows the value of its donor."""
-        return [ColumnPatch(hidden.path, hidden.column, self._values(hidden, donors)) for hidden in self.columns]
+    def patches(self, label_sources: RowNumbers) -> list[ColumnPatch]:
+        """Return the columns in which each row shows the value of its label source."""
+        return [ColumnPatch(hidden.path, hidden.column, self._values(hidden, label_sources)) for hidden in self.columns]
 
-    def _values(self, hidden: HiddenColumn, donors: RowNumbers) -> Array:
+    def _values(self, hidden: HiddenColumn, label_sources: RowNumbers) -> Array:
         if hidden.rows is None:
-            is_true = (donors == np.arange(len(donors))).all()
+            is_true = (label_sources == np.arange(len(label_sources))).all()
             return hidden.values if is_true else np.random.Generator(np.random.PCG64()).permutation(hidden.values)
-        # A donor may be in another file: that of the training rows, or one that the code concatenates.
+        # A label source may be in another file: that of the training rows, or one that the code concatenates.
         values = hidden.values
-        position = _positions(hidden.rows, len(donors))
+        position = _positions(hidden.rows, len(label_sources))
         for other in self.columns:
             is_sibling = (other.name, other.values.shape[1:]) == (hidden.name, values.shape[1:])
             if other.rows is not None and is_sibling and (position[other.rows[other.rows >= 0]] < 0).all():
-                theirs = _positions(other.rows, len(donors))
+                theirs = _positions(other.rows, len(label_sources))
                 position = np.where(theirs >= 0, theirs + len(values), position)
                 values = np.concatenate([values, other.values])
-        shown = np.where(hidden.rows >= 0, position[donors[hidden.rows]], np.arange(len(hidden.rows)))
+        shown = np.where(hidden.rows >= 0, position[label_sources[hidden.rows]], np.arange(len(hidden.rows)))
         return values[shown]
 
 

@@ -17,7 +17,7 @@ from hexdag_lab.judge.plain_files.running.tracing.following import OwnerCall, us
 
 from .baseline import Baseline, BaselineRun
 from .hiding import LabelFinder
-from .openings import LabelOpening, RecordedLag
+from .hiding_points import HidingPoint, RecordedLag
 
 ColumnKey = tuple[LagKey, str | None]
 OnTable = Callable[[LagKey, OwnerCall, Any], None]
@@ -45,33 +45,33 @@ class _RunToSplit(BaselineRun):
 class LagSearch:
     """Compares runs down to the split. A lag changes with the test labels, but never with those of its own period."""
 
-    def __init__(self, baseline: Baseline, opening: LabelOpening, finder: LabelFinder, order: InTime) -> None:
+    def __init__(self, baseline: Baseline, point: HidingPoint, finder: LabelFinder, order: InTime) -> None:
         self._baseline = baseline
-        self._opening = opening._replace(lags=())
+        self._point = point._replace(lags=())
         self._finder = finder
         self._holdout = baseline.splitter.holdout
-        self._periods = order.periods_of(baseline.true_donors)
+        self._periods = order.periods_of(baseline.true_label_sources)
         self._candidates: dict[ColumnKey, RecordedLag] = {}
         self._is_matched: dict[ColumnKey, Array] = {}
         self._last_rows: tuple[pd.Index, RowNumbers] | None = None
 
-    def find(self, donors: RowNumbers) -> list[RecordedLag]:
-        """Return the lags, given the donors that hide the holdout's labels."""
-        self._record_changing_columns(donors)
+    def find(self, label_sources: RowNumbers) -> list[RecordedLag]:
+        """Return the lags, given the label sources that hide the holdout's labels."""
+        self._record_changing_columns(label_sources)
         periods = np.unique(self._periods[self._holdout.scored])
         first_middle_last = periods[[0, len(periods) // 2, -1]]  # each period that is tried costs a run
         for period in dict.fromkeys(first_middle_last):
             if self._candidates:
                 self._keep_unaffected_by(period)
-        return self._find_sources(donors) if self._candidates else []
+        return self._find_sources(label_sources) if self._candidates else []
 
-    def _run(self, donors: RowNumbers, on_table: OnTable) -> None:
-        start = self._opening.start._replace(rows=self._opening.layout.rows)
-        run = _RunToSplit(self._baseline, start, self._baseline.fit(self._holdout, donors, self._opening))
+    def _run(self, label_sources: RowNumbers, on_table: OnTable) -> None:
+        start = self._point.start._replace(rows=self._point.layout.rows)
+        run = _RunToSplit(self._baseline, start, self._baseline.fit(self._holdout, label_sources, self._point))
         run.on_table = on_table
         run.run()
 
-    def _record_changing_columns(self, donors: RowNumbers) -> None:
+    def _record_changing_columns(self, label_sources: RowNumbers) -> None:
         """Make a candidate of each column that differs between a run with hidden labels and one with the true ones."""
         digests: dict[ColumnKey, int] = {}
 
@@ -93,8 +93,8 @@ class LagSearch:
                 self._candidates[key, name] = RecordedLag(key, name, periods, index, values)
                 self._is_matched[key, name] = rows >= 0
 
-        self._run(donors, note)
-        self._run(self._baseline.true_donors, record)
+        self._run(label_sources, note)
+        self._run(self._baseline.true_label_sources, record)
 
     def _keep_unaffected_by(self, period: int) -> None:
         """Drop the columns that, up to a period, change with the labels from that period on."""
@@ -106,19 +106,19 @@ class LagSearch:
                 if _digest(values[so_far]) == _digest(lag.values[so_far]):
                     unaffected[key, lag.column] = lag
 
-        self._run(self._farthest_donors(period), compare)
+        self._run(self._farthest_label_sources(period), compare)
         self._candidates = unaffected
 
-    def _farthest_donors(self, period: int) -> RowNumbers:
+    def _farthest_label_sources(self, period: int) -> RowNumbers:
         """From a period on, each row shows the training label that is farthest from its own."""
         codes = codes_of(self._baseline.splitter.labels)
         train = self._holdout.train
         lowest = train[codes[train].argmin()]
         highest = train[codes[train].argmax()]
         farthest = np.where(codes > codes.max() / 2, lowest, highest)
-        return np.where(self._periods >= period, farthest, self._baseline.true_donors)
+        return np.where(self._periods >= period, farthest, self._baseline.true_label_sources)
 
-    def _find_sources(self, donors: RowNumbers) -> list[RecordedLag]:
+    def _find_sources(self, label_sources: RowNumbers) -> list[RecordedLag]:
         """Return the candidates that are still wrong after all earlier ones have got their true values back.
 
         The others only pass a lag on, as a later `merge` does, so agents may change them."""
@@ -132,7 +132,7 @@ class LagSearch:
                     restore_lags([patch], key, table)
                     lags.append(lag)
 
-        self._run(donors, restore)
+        self._run(label_sources, restore)
         return lags
 
     def _candidates_in(self, key: LagKey, table: Any) -> Iterator[tuple[RecordedLag, Array]]:

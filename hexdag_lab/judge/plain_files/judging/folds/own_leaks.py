@@ -26,7 +26,7 @@ from hexdag_lab.judge.plain_files.running.tracing.hooks import CallSite, RawSite
 from hexdag_lab.judge.plain_files.source.cells import CellStatement
 
 from .baseline import Baseline, BaselineRun
-from .openings import LabelOpening
+from .hiding_points import HidingPoint
 
 MAX_VISITS = 3  #: of a statement in a loop
 MAX_COLUMNS = 300
@@ -46,10 +46,10 @@ class LeakingStep(NamedTuple):
 
 
 class LabelDependence(NamedTuple):
-    """An opening from which the code predicts as before with the true labels, and otherwise with hidden ones."""
+    """A hiding point from which the code predicts as before with the true labels, but not with hidden ones."""
 
-    opening: LabelOpening
-    donors: RowNumbers
+    point: HidingPoint
+    label_sources: RowNumbers
     hidden: Predicted
     truth: Array
     predictions: Array
@@ -57,36 +57,39 @@ class LabelDependence(NamedTuple):
 
 def is_only_lags(baseline: Baseline, dependence: LabelDependence) -> bool:
     """Return whether only earlier labels matter: then the training rows and the first forecast stay as they are."""
-    order = baseline.splitter.arrangement
+    order = baseline.splitter.cv_strategy
     holdout = baseline.splitter.holdout
-    opening = dependence.opening
+    point = dependence.point
     if not isinstance(order, InTime):
         return False
     is_first = order.first_period(holdout.scored)
     # One draw may happen to give the first row its own label.
-    again = baseline.run(opening, holdout, _with_extremes(baseline, order, dependence.donors)).predicted
+    again = baseline.run(point, holdout, _with_extremes(baseline, order, dependence.label_sources)).predicted
     for predicted in filter(None, [dependence.hidden, again]):
         if not are_equal(predicted.predictions[is_first], dependence.predictions[is_first], THREAD_TOLERANCE):
             return False
     if dependence.hidden.fit_number is None:
         return True
-    start = opening.start._replace(rows=opening.layout.rows)
+    start = point.start._replace(rows=point.layout.rows)
     code = baseline.program.edit({}, {})
-    fits = (baseline.fit(holdout, donors, opening) for donors in (baseline.true_donors, dependence.donors))
+    fits = (
+        baseline.fit(holdout, label_sources, point)
+        for label_sources in (baseline.true_label_sources, dependence.label_sources)
+    )
     number = dependence.hidden.fit_number
     return len({ColumnProbe(baseline.program, code, start, fit, baseline.root, number).digest for fit in fits}) == 1
 
 
-def _with_extremes(baseline: Baseline, order: InTime, donors: RowNumbers) -> RowNumbers:
-    """Return donors by which the first scored rows show the training label that is farthest from their own."""
+def _with_extremes(baseline: Baseline, order: InTime, label_sources: RowNumbers) -> RowNumbers:
+    """Return label sources by which the first scored rows show the training label that is farthest from their own."""
     splitter = baseline.splitter
     train, scored = splitter.holdout[:2]
     codes = codes_of(splitter.labels)
     first = scored[order.first_period(scored)]
-    donors = donors.copy()
+    label_sources = label_sources.copy()
     is_high = codes[first] > codes.max() / 2
-    donors[first] = np.where(is_high, train[codes[train].argmin()], train[codes[train].argmax()])
-    return donors
+    label_sources[first] = np.where(is_high, train[codes[train].argmin()], train[codes[train].argmax()])
+    return label_sources
 
 
 def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep | None) -> Finding:
@@ -110,8 +113,8 @@ class OtherLevelRun(BaselineRun):
     """Gives the hidden labels of a fit another mean, but only in the variables that have just the test rows."""
 
     def __init__(self, baseline: Baseline, start: Start, fit: DealtFit) -> None:
-        donors = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
-        super().__init__(baseline, start, fit._replace(labels=fit.labels[donors]))
+        label_sources = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
+        super().__init__(baseline, start, fit._replace(labels=fit.labels[label_sources]))
         self._hidden_labels = fit.labels
 
     def execute(self, statement: CellStatement, side: SideStatement | None) -> None:
@@ -143,7 +146,7 @@ class _AssignmentTrace(BaselineRun):
         rows = self.fit.deal.rows
         if self.dealt_at is not None:
             # A later period shows labels of the training rows, so each table of its rows would differ.
-            if self._first.splitter.arrangement.is_ordered or self.predicted is not None:
+            if self._first.splitter.cv_strategy.is_ordered or self.predicted is not None:
                 self.end()
             self.below_split.add(site)
             rows = len(self.fit.deal.scored)
@@ -177,13 +180,16 @@ def _columns_of(value: Any, rows: int) -> list[tuple[Array, bool]]:
 
 def find_leaking_step(baseline: Baseline, dependence: LabelDependence) -> LeakingStep | None:
     """Compare a run on the true labels with one on hidden ones; None if they agree until the model is fitted."""
-    opening = dependence.opening
+    point = dependence.point
     holdout = baseline.splitter.holdout
-    start = opening.start._replace(rows=opening.layout.rows)
-    fits = (baseline.fit(holdout, donors, opening) for donors in (baseline.true_donors, dependence.donors))
+    start = point.start._replace(rows=point.layout.rows)
+    fits = (
+        baseline.fit(holdout, label_sources, point)
+        for label_sources in (baseline.true_label_sources, dependence.label_sources)
+    )
     runs = [_AssignmentTrace(baseline, start, fit) for fit in fits]
     true, hidden = (run.trace() for run in runs)
-    later_rows = len(holdout.scored) if baseline.splitter.arrangement.is_ordered else 0
+    later_rows = len(holdout.scored) if baseline.splitter.cv_strategy.is_ordered else 0
     for key, columns in true.items():
         pairs = zip(columns, hidden.get(key, ()), strict=False)
         if any(_differs(ours, theirs, is_long, later_rows) for (ours, is_long), (theirs, _) in pairs):

@@ -22,7 +22,7 @@ from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.plan_parts import CodeContext, ModelInput
 from hexdag_lab.judge.plain_files.facts.merging import merge
 from hexdag_lab.judge.plain_files.probes.row_order import other_order
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold, keep_rare_rows
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold, keep_rare_rows
 from hexdag_lab.judge.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of
 from hexdag_lab.judge.plain_files.rows.tables import is_table
 from hexdag_lab.judge.plain_files.running.confinement.child import CellProgress, Sender
@@ -44,12 +44,12 @@ from hexdag_lab.judge.plain_files.running.tracing.own_modules import module_find
 
 from .baseline import Baseline, BaselineRun
 from .changeable import ChangeableCode, span_of
-from .columns import ColumnSurvey
+from .columns import ColumnRoles
 from .hiding import LabelLayout
-from .openings import LabelOpening, Openings
+from .hiding_points import HidingPoint, HidingPoints
 from .own_leaks import USES_TEST_MEAN, OtherLevelRun
+from .point_search import PointSearch
 from .prepared_file import PredictedFolds, PreparedFile
-from .survey import Survey
 
 FOLDS = 4
 SLOW_SECONDS = 15.0  #: of one fit, from which an experiment uses one fold
@@ -66,7 +66,7 @@ def prepare(send: Sender, isolation: Isolation, draft: PlanDraft) -> None:
     module_finder().provide(program.modules, root + str(Path(program.path).parent))
     first: FirstRun = draft.first_run.view()
     send(CellProgress(0, 1, "hiding the test labels"))
-    preparation = Preparation(draft.plan, Baseline(first, program, isolation, root), Openings(first, draft.copy))
+    preparation = Preparation(draft.plan, Baseline(first, program, isolation, root), HidingPoints(first, draft.copy))
     send(PreparedFile(preparation.plan, preparation.code.texts, preparation.code.files, {}))
     send(preparation.complete(lambda done, total, now: send(CellProgress(done, total, now)), send))
 
@@ -74,35 +74,35 @@ def prepare(send: Sender, isolation: Isolation, draft: PlanDraft) -> None:
 class Preparation:
     """Prepares a study. Raises `Refused` if the file does not fit."""
 
-    def __init__(self, draft: FilePlan, baseline: Baseline, openings: Openings) -> None:
+    def __init__(self, draft: FilePlan, baseline: Baseline, points: HidingPoints) -> None:
         self._baseline = baseline
-        self._openings = openings
+        self._points = points
         self._first = baseline.first
         self._splitter = baseline.splitter
         self._holdout = baseline.splitter.holdout
-        self._survey = Survey(baseline, openings)
-        self._chosen = self._survey.choose()
+        self._point_search = PointSearch(baseline, points)
+        self._chosen = self._point_search.choose()
         baseline.release_last_run()
         if not codes_of(self._chosen.truth).any():
             text = "the last of its folds, which would decide, has only one class"
             raise Refused(text, rule="no-score", fix="use stratified folds, or fewer")
-        self._columns = ColumnSurvey(baseline, self._chosen)
-        self._opening = self._hide_lagged_columns(self._hide_columns(self._chosen.opening))
-        self.code = ChangeableCode(self._first, baseline.program, self._opening)
+        self._columns = ColumnRoles(baseline, self._chosen)
+        self._point = self._hide_lagged_columns(self._hide_columns(self._chosen.point))
+        self.code = ChangeableCode(self._first, baseline.program, self._point)
         self._folds = self._make_folds()
-        self._too_short = self._splitter.arrangement.too_short(self._holdout, self._splitter.labels)
+        self._too_short = self._splitter.cv_strategy.too_short(self._holdout, self._splitter.labels)
         self.plan = self._make_plan(draft)
 
-    def _hide_columns(self, opening: LabelOpening) -> LabelOpening:
-        return opening._replace(layout=opening.layout.with_columns(opening.tables, self._columns.hidden))
+    def _hide_columns(self, point: HidingPoint) -> HidingPoint:
+        return point._replace(layout=point.layout.with_columns(point.tables, self._columns.hidden))
 
-    def _hide_lagged_columns(self, opening: LabelOpening) -> LabelOpening:
+    def _hide_lagged_columns(self, point: HidingPoint) -> HidingPoint:
         """If the file uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
-        for name in self._columns.telling if opening.lags else ():
-            wider = opening._replace(layout=opening.layout.with_columns(opening.tables, [name]))
-            if (verified := self._survey.with_lags(wider)) is not None:
-                opening = verified[0]
-        return opening
+        for name in self._columns.telling if point.lags else ():
+            wider = point._replace(layout=point.layout.with_columns(point.tables, [name]))
+            if (verified := self._point_search.with_lags(wider)) is not None:
+                point = verified[0]
+        return point
 
     def _make_folds(self) -> list[Fold]:
         is_slow = self._chosen.run.seconds[1] > SLOW_SECONDS and len(self._holdout.train) >= MIN_TRAIN_ROWS
@@ -111,7 +111,7 @@ class Preparation:
     def _make_plan(self, draft: FilePlan) -> FilePlan:
         first, code = self._first, self.code
         file = first.request.file
-        table = masked_code(self._opening.table.moment.site.text) if self._opening.table else ""
+        table = masked_code(self._point.table.moment.site.text) if self._point.table else ""
         model_regions = (
             code.region_of(file.number(statement)) for statement in first.statements[first.model : first.end]
         )
@@ -185,17 +185,17 @@ class Preparation:
     ) -> PreparedFile:
         """Return all that the study needs."""
         baseline, chosen = self._baseline, self._chosen
-        donors = self._survey.donors
-        openings = [self._opening, *self._shortcut()]
-        folds, fold_labels, seconds = self._run_folds(openings, report)
+        label_sources = self._point_search.label_sources
+        points = [self._point, *self._shortcut()]
+        folds, fold_labels, seconds = self._run_folds(points, report)
         scored = [fit.deal.scored for fit in folds.fits]
         on_folds(PredictedFolds(scored, folds.predictions, fold_labels.labels, fold_labels.groups))
-        test = baseline.fit(self._holdout, donors, *openings)._replace(labels=chosen.predicted.labels)
+        test = baseline.fit(self._holdout, label_sources, *points)._replace(labels=chosen.predicted.labels)
         predictions = [chosen.predicted.predictions]
         reshuffled = [self._reshuffle(), *self._beginnings()]
         true_rows = self._true_rows()
         baseline.release_last_run()
-        starts = [opening.start_with(test.patches[opening.start.statement]) for opening in openings]
+        starts = [point.start_with(test.patches[point.start.statement]) for point in points]
         gets = tuple(self._describe_variables(starts[-1], folds.fits[0]))
         packages = (*baseline.program.packages, *installed_modules(chosen.run.packages))
         program = baseline.program._replace(
@@ -204,7 +204,7 @@ class Preparation:
             lags=self.code.lags,
             packages=tuple(dict.fromkeys(packages)),
         )
-        groups = self._splitter.arrangement.groups(self._holdout.scored)
+        groups = self._splitter.cv_strategy.groups(self._holdout.scored)
         inputs = {
             "program": ProgramInput(VERSION, program, starts, self._first.scorers[0], self._table_view()),
             "folds": folds,
@@ -225,19 +225,19 @@ class Preparation:
         plan = replace(plan, first_run=replace(plan.first_run, packages=program.packages))
         return PreparedFile(plan, self.code.texts, self.code.files, inputs)
 
-    def _shortcut(self) -> Iterator[LabelOpening]:
-        """Yield the opening at the split, if it saves the experiments time that change nothing above it."""
+    def _shortcut(self) -> Iterator[HidingPoint]:
+        """Yield the point at the split, if it saves the experiments time that change nothing above it."""
         snapshot = self._first.snapshot
-        if self._opening.table is None or snapshot is None:
+        if self._point.table is None or snapshot is None:
             return
         if not self._takes_above_split(MIN_SAVED_SECONDS + snapshot.names.size / MAX_BYTES_PER_SAVED_SECOND):
             return
-        for opening in self._survey.at_variables()[:1]:
-            opening = self._hide_columns(opening)
-            opening = opening._replace(start=opening.start._replace(skips=self._opening.start.skips))
-            run = self._baseline.run(opening, self._holdout, self._survey.donors)
-            if self._survey.is_faithful(run) and not run.causes and not self._survey.exposure(opening, run):
-                yield opening
+        for point in self._point_search.at_variables()[:1]:
+            point = self._hide_columns(point)
+            point = point._replace(start=point.start._replace(skips=self._point.start.skips))
+            run = self._baseline.run(point, self._holdout, self._point_search.label_sources)
+            if self._point_search.is_faithful(run) and not run.causes and not self._point_search.exposure(point, run):
+                yield point
 
     def _takes_above_split(self, seconds: float) -> bool:
         """The first run in this process has also paid for imports, so it is timed again."""
@@ -250,7 +250,7 @@ class Preparation:
         return run.seconds[0] >= seconds
 
     def _run_folds(
-        self, openings: list[LabelOpening], report: Callable[[int, int, str], None]
+        self, points: list[HidingPoint], report: Callable[[int, int, str], None]
     ) -> tuple[FitsInput, LabelsInput, float]:
         """Run the user's code on each fold. One on which it fails is left out."""
         baseline = self._baseline
@@ -261,41 +261,43 @@ class Preparation:
         seconds = 0.0
         for number, fold in enumerate(self._folds):
             report(number, len(self._folds), f"fold {number + 1}")
-            donors = baseline.hide(fold, self._survey.donors)
-            run = baseline.run(openings[0], fold, donors)
-            truth = self._labels_at_metric(run, fold, donors)
+            label_sources = baseline.hide(fold, self._point_search.label_sources)
+            run = baseline.run(points[0], fold, label_sources)
+            truth = self._labels_at_metric(run, fold, label_sources)
             if truth is None:
                 continue
             predicted = baseline.accept(run)
-            fits.append(baseline.fit(fold, donors, *openings)._replace(labels=predicted.labels))
+            fits.append(baseline.fit(fold, label_sources, *points)._replace(labels=predicted.labels))
             predictions.append(predicted.predictions)
             truths.append(truth)
-            unhidden = unhidden or baseline.fit(fold, self._survey.donors, openings[0])._replace(labels=truth)
-            seconds += sum(run.seconds[len(openings) - 1 :])
+            unhidden = unhidden or baseline.fit(fold, self._point_search.label_sources, points[0])._replace(
+                labels=truth
+            )
+            seconds += sum(run.seconds[len(points) - 1 :])
         if not fits:
             raise baseline.refusal(run, "a fold of the training rows")
-        groups = self._splitter.arrangement.groups(np.concatenate([fit.deal.scored for fit in fits]))
+        groups = self._splitter.cv_strategy.groups(np.concatenate([fit.deal.scored for fit in fits]))
         labels = LabelsInput(np.concatenate(truths), groups, self.plan.is_ordered)
         return FitsInput(fits, predictions, unhidden=unhidden), labels, seconds
 
-    def _labels_at_metric(self, run: BaselineRun, fold: Fold, donors: RowNumbers) -> Array | None:
+    def _labels_at_metric(self, run: BaselineRun, fold: Fold, label_sources: RowNumbers) -> Array | None:
         """Return the true labels of a fold in the encoding of the metric; None if the run has failed."""
         if run.predicted is None or run.predicted.predictions.shape[1:] != self._chosen.predicted.predictions.shape[1:]:
             return None
-        truth = self._recode(run.predicted.labels, donors[fold.scored], fold.scored)
+        truth = self._recode(run.predicted.labels, label_sources[fold.scored], fold.scored)
         if truth is None:
-            predicted = self._baseline.run(self._opening, fold, self._baseline.true_donors).predicted
+            predicted = self._baseline.run(self._point, fold, self._baseline.true_label_sources).predicted
             return None if predicted is None else predicted.labels
         return truth
 
-    def _recode(self, shown: Array, donors: RowNumbers, wanted: RowNumbers) -> Array | None:
+    def _recode(self, shown: Array, label_sources: RowNumbers, wanted: RowNumbers) -> Array | None:
         """Given what the metric got for the labels of some rows, return what it gets for others; None if unknown."""
         labels = self._splitter.labels
-        if np.array_equal(shown, labels[donors]):
+        if np.array_equal(shown, labels[label_sources]):
             return np.asarray(labels[wanted], shown.dtype if shown.dtype.kind in "biuf" else None)
         codes = codes_of(labels)
         position = np.full(codes.max() + 1, -1)
-        position[codes[donors]] = np.arange(len(donors))
+        position[codes[label_sources]] = np.arange(len(label_sources))
         return shown[position[codes[wanted]]] if (position[codes[wanted]] >= 0).all() else None
 
     def _reshuffle(self) -> DealtFit:
@@ -303,27 +305,29 @@ class Preparation:
         baseline = self._baseline
         scored = self._holdout.scored
         entropy = np.random.Generator(np.random.PCG64())
-        donors = self._survey.donors.copy()
+        label_sources = self._point_search.label_sources.copy()
         if not self._chosen.run.fit.deal.cuts and not self.plan.is_ordered:
             # Other groups, files and folds have labels of another level, which a shuffle would give away.
             by_label = scored[codes_of(self._splitter.labels[scored]).argsort()]
             mostly_high = (np.sqrt(np.linspace(0, 1, len(scored))) * (len(scored) - 1)).astype(int)
-            donors[scored] = entropy.permutation(by_label[mostly_high])
-            run = baseline.run(self._opening, self._holdout, donors)
-            if run.predicted is not None and self._survey.is_faithful(run):
+            label_sources[scored] = entropy.permutation(by_label[mostly_high])
+            run = baseline.run(self._point, self._holdout, label_sources)
+            if run.predicted is not None and self._point_search.is_faithful(run):
                 return run.fit._replace(labels=run.predicted.labels)
             if run.predicted is not None:
                 self._look_for_test_mean()
-        donors[scored] = entropy.permutation(self._survey.donors[scored])
-        labels = self._recode(self._chosen.predicted.labels, self._survey.donors[scored], donors[scored])
+        label_sources[scored] = entropy.permutation(self._point_search.label_sources[scored])
+        labels = self._recode(
+            self._chosen.predicted.labels, self._point_search.label_sources[scored], label_sources[scored]
+        )
         assert labels is not None
-        return baseline.fit(self._holdout, donors, self._opening)._replace(labels=labels)
+        return baseline.fit(self._holdout, label_sources, self._point)._replace(labels=labels)
 
     def _look_for_test_mean(self) -> None:
         """The share of a class in all rows is a common weight. As in `check`, only the test side's mean is a leak."""
         run = OtherLevelRun(self._baseline, self._chosen.run.start, self._chosen.run.fit)
         run.run()
-        if run.predicted is None or self._survey.is_faithful(run):
+        if run.predicted is None or self._point_search.is_faithful(run):
             return
         leak = failed("label_leak", USES_TEST_MEAN, "use only the labels of the training rows")
         self.plan = replace(self.plan, found=()).with_findings(*merge(self.plan.found, [leak]))
@@ -331,11 +335,11 @@ class Preparation:
     def _beginnings(self) -> Iterator[DealtFit]:
         """Yield fits in which the later test rows are missing and disturbed, as far as the code stands that."""
         baseline, holdout = self._baseline, self._holdout
-        has_lags = bool(self._opening.lags)
-        for part in self._splitter.arrangement.beginnings(holdout, self._splitter.labels, has_lags=has_lags):
+        has_lags = bool(self._point.lags)
+        for part in self._splitter.cv_strategy.beginnings(holdout, self._splitter.labels, has_lags=has_lags):
             future = np.setdiff1d(holdout.scored, part.scored)
             for fold, disturbed in ((part, future), (holdout, future), (part, None)):
-                run = baseline.run(self._opening, fold, self._survey.donors, disturbed)
+                run = baseline.run(self._point, fold, self._point_search.label_sources, disturbed)
                 if run.predicted is None:
                     continue
                 fit = run.fit._replace(labels=run.predicted.labels)
@@ -351,10 +355,10 @@ class Preparation:
 
     def _order(self) -> RowNumbers | None:
         """Return another order of the scored rows, which keeps that within each group."""
-        if self.plan.is_ordered or self._opening.table is None:
+        if self.plan.is_ordered or self._point.table is None:
             return None
         scored = self._holdout.scored
-        return other_order(len(scored), self._splitter.arrangement.groups(scored))
+        return other_order(len(scored), self._splitter.cv_strategy.groups(scored))
 
     def _baseline_predictions(self, fit: DealtFit) -> Array:
         return self._chosen.predicted.predictions[np.isin(self._holdout.scored, fit.deal.scored)]
@@ -362,37 +366,37 @@ class Preparation:
     def _true_rows(self) -> FitsInput:
         """Return the input of the run that skips nothing, and has the true labels."""
         baseline = self._baseline
-        opening = self._opening
+        point = self._point
         start = None
-        if opening.table is None and not opening.is_complete:
-            start = next(self._openings.at_variables(len(self._first.statements))).start
-        elif not opening.is_complete:
-            whole = LabelOpening(self._openings.at_top()._replace(skips=opening.start.skips), {}, LabelLayout({}, []))
-            run = baseline.run(whole, self._holdout, baseline.true_donors)
-            if self._survey.is_faithful(run):
+        if point.table is None and not point.is_complete:
+            start = next(self._points.at_variables(len(self._first.statements))).start
+        elif not point.is_complete:
+            whole = HidingPoint(self._points.at_top()._replace(skips=point.start.skips), {}, LabelLayout({}, []))
+            run = baseline.run(whole, self._holdout, baseline.true_label_sources)
+            if self._point_search.is_faithful(run):
                 baseline.accept(run)
                 start = whole.start
-        fit = baseline.fit(self._holdout, baseline.true_donors, *([] if start else [opening]))
+        fit = baseline.fit(self._holdout, baseline.true_label_sources, *([] if start else [point]))
         fit = fit._replace(labels=self._chosen.truth)
         return FitsInput([fit], [self._chosen.predicted.predictions], start, self._first.later_files)
 
     def _table_view(self) -> TableView:
-        table = self._opening.table
+        table = self._point.table
         return TableView(
             table.key if table else None,
             self._holdout.train,
             self._columns.unused,
             self._columns.hidden,
             self._chosen.predicted.fit_number,
-            self._splitter.arrangement.groups(self._holdout.train),
+            self._splitter.cv_strategy.groups(self._holdout.train),
             self.plan.is_ordered,
         )
 
     def _leaks(self, reshuffled: list[DealtFit]) -> LeaksInput:
         first = self._first
         makers: set[str] = set()
-        if self._opening.table is None or self._opening.table.is_own:  # these could make the true labels again
-            hidden_from = (self._opening.table.moment if self._opening.table else self._splitter.moment).clock
+        if self._point.table is None or self._point.table.is_own:  # these could make the true labels again
+            hidden_from = (self._point.table.moment if self._point.table else self._splitter.moment).clock
             functions = first.functions_between(0, hidden_from) - first.functions_between(hidden_from, sys.maxsize)
             makers = {f"{name.rpartition('.')[2]}(" for _, name in functions if "." not in name}
         scored = self._holdout.scored
@@ -444,7 +448,7 @@ def make_folds(first: FirstRun, count: int) -> list[Fold]:
     if splitter.is_cross_validation:
         return folds
     tables = first.arguments or splitter.tables
-    return [keep_rare_rows(fold, tables, splitter.labels, splitter.arrangement) for fold in folds]
+    return [keep_rare_rows(fold, tables, splitter.labels, splitter.cv_strategy) for fold in folds]
 
 
 def _is_code(value: Any) -> bool:

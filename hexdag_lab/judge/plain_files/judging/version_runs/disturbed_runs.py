@@ -60,9 +60,9 @@ def find_places(score: RunScore) -> ScorePlaces | None:
     scored = score.rows.scored
     is_one_split = not len(score.rows.folds)
     order = None
-    if is_one_split and score.layout.rows and not splitter.arrangement.is_ordered:
-        order = other_order(len(scored), splitter.arrangement.groups(scored))
-    beginnings = splitter.arrangement.beginnings(holdout, splitter.labels)
+    if is_one_split and score.layout.rows and not splitter.cv_strategy.is_ordered:
+        order = other_order(len(scored), splitter.cv_strategy.groups(scored))
+    beginnings = splitter.cv_strategy.beginnings(holdout, splitter.labels)
     split = score.split_statement
     draws = RowDraws.of(score.checked.run, split, only_unseeded=False)
     return ScorePlaces(

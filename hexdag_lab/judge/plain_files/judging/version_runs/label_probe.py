@@ -69,7 +69,7 @@ class LabelProbe:
         return of_level if of_level in ("dependent", "unrepeatable") else result
 
     def _shuffle(self) -> ProbeResult:
-        donors = self._permutation()
+        label_sources = self._permutation()
         in_reads = self._rows.locate(self._score.read_tables, are_read=True)
         if in_reads.columns:
             keys = {column.path[0] for column in in_reads.columns}
@@ -77,7 +77,7 @@ class LabelProbe:
             # The files still have the true labels, and the code could open them in another way.
             file_names = {PurePath(read.source).name for read in reads if read.source and not read.is_opened}
             with _denying(file_names) as denied:
-                result = self._try(lambda donors: FalseLabels(in_reads.patches(donors)), donors)
+                result = self._try(lambda label_sources: FalseLabels(in_reads.patches(label_sources)), label_sources)
             if denied and result != "independent":
                 return "reads_again"
             if result != "unprobed":
@@ -87,56 +87,56 @@ class LabelProbe:
         above_split = self._score.checked.run.facts[:split]
         last_draw = max((index for index, facts in enumerate(above_split) if facts.draws), default=-1)
         for after in dict.fromkeys([split - 1 if in_reads.columns else last_draw, split - 1, split]):
-            result = self._try(partial(self._in_variables, after), donors)
+            result = self._try(partial(self._in_variables, after), label_sources)
             if result != "unprobed":
                 return result
         return "unprobed"
 
-    def _in_variables(self, after: int, donors: RowNumbers, *, only_test_tables: bool = False) -> FalseLabels:
+    def _in_variables(self, after: int, label_sources: RowNumbers, *, only_test_tables: bool = False) -> FalseLabels:
         def patch(tables: Tables) -> list[ColumnPatch]:
-            return self._rows.locate(tables, only_test_tables=only_test_tables).patches(donors)
+            return self._rows.locate(tables, only_test_tables=only_test_tables).patches(label_sources)
 
         return FalseLabels(patch=patch, after=after)
 
     def _permutation(self) -> RowNumbers:
         for _ in range(MAX_SHUFFLES):
-            donors = self._entropy.permutation(len(self._labels))
-            if not determines(self._labels, self._labels[donors]):
+            label_sources = self._entropy.permutation(len(self._labels))
+            if not determines(self._labels, self._labels[label_sources]):
                 break
-        return donors
+        return label_sources
 
-    def _with_false_labels(self, hide: LabelHider, donors: RowNumbers) -> Array | None:
+    def _with_false_labels(self, hide: LabelHider, label_sources: RowNumbers) -> Array | None:
         """Return None unless the false labels have reached the metric, row by row."""
-        scored = self._predict(hide(donors))
+        scored = self._predict(hide(label_sources))
         if scored is None or scored[1].shape != self._predictions.shape:
             return None
-        return scored[1] if determines(self._labels[donors], scored[0]) and codes_of(scored[0]).any() else None
+        return scored[1] if determines(self._labels[label_sources], scored[0]) and codes_of(scored[0]).any() else None
 
-    def _try(self, hide: LabelHider, donors: RowNumbers) -> ProbeResult:
-        predictions = self._with_false_labels(hide, donors)
+    def _try(self, hide: LabelHider, label_sources: RowNumbers) -> ProbeResult:
+        predictions = self._with_false_labels(hide, label_sources)
         if predictions is None:
             return "unprobed"
-        self.shuffled = self.shuffled or hide(donors)
+        self.shuffled = self.shuffled or hide(label_sources)
         if are_equal(predictions, self._predictions, THREAD_TOLERANCE):
             return "independent"
         again = self._predict(FalseLabels())
         if again is None or not are_equal(again[1], self._predictions, THREAD_TOLERANCE):
             return "unrepeatable"
-        return "independent" if self._are_only_lags(hide, donors, predictions) else "dependent"
+        return "independent" if self._are_only_lags(hide, label_sources, predictions) else "dependent"
 
-    def _are_only_lags(self, hide: LabelHider, donors: RowNumbers, predictions: Array) -> bool:
+    def _are_only_lags(self, hide: LabelHider, label_sources: RowNumbers, predictions: Array) -> bool:
         """A forecast may use earlier labels. With false ones from some row on, it must still predict that row."""
         if self._times is None:
             return False
-        for row in dict.fromkeys(self._suspects(donors, predictions)):
+        for row in dict.fromkeys(self._suspects(label_sources, predictions)):
             is_later = self._times >= self._times[row]
-            partly = self._with_false_labels(hide, np.where(is_later, donors, np.arange(len(donors))))
+            partly = self._with_false_labels(hide, np.where(is_later, label_sources, np.arange(len(label_sources))))
             so_far = self._times <= self._times[row]
             if partly is None or not are_equal(partly[so_far], self._predictions[so_far], THREAD_TOLERANCE):
                 return False
         return True
 
-    def _suspects(self, donors: RowNumbers, predictions: Array) -> Iterator[int]:
+    def _suspects(self, label_sources: RowNumbers, predictions: Array) -> Iterator[int]:
         """The rows at which a prediction is most likely to show that it knows its own label."""
         assert self._times is not None
         true = self._predictions
@@ -146,7 +146,7 @@ class LabelProbe:
         else:
             has_moved = (predictions != true).reshape(len(true), -1).any(axis=1)
         codes = codes_of(self._labels)
-        rows = np.flatnonzero(has_moved & (codes != codes[donors]))
+        rows = np.flatnonzero(has_moved & (codes != codes[label_sources]))
         if not len(rows):
             rows = np.flatnonzero(has_moved)
         if not len(rows):
@@ -154,7 +154,7 @@ class LabelProbe:
         yield int(rows[self._times[rows].argmin()])
         last_columns = (array.reshape(len(true), -1)[:, -1] for array in (true, predictions))
         before, after = np.split(codes_of(np.concatenate(list(last_columns))), 2)
-        towards_false_label = (after - before) * (codes[donors] - codes)
+        towards_false_label = (after - before) * (codes[label_sources] - codes)
         yield int(rows[towards_false_label[rows].argmax()])
 
 

@@ -41,15 +41,17 @@ def compare_lost_rows(
     With `only_scored`, a row is lost unless it is scored."""
     entropy = np.random.Generator(np.random.PCG64())  # a known shuffle could be undone
     tables = _rows_by_table(score)
-    donors = {path: np.arange(len(rows)) for path, rows in tables.items()}
+    label_sources = {path: np.arange(len(rows)) for path, rows in tables.items()}
     reached = _reached_rows(score, only_scored=only_scored)
     watched = []
     for side in sides:
-        of_side = {path: _shuffle(donors[path], rows, reached[path], side, entropy) for path, rows in tables.items()}
+        of_side = {
+            path: _shuffle(label_sources[path], rows, reached[path], side, entropy) for path, rows in tables.items()
+        }
         watched.append(of_side)
 
     columns = score.layout.columns
-    patches = [ColumnPatch(column.path, column.column, column.values[donors[column.path]]) for column in columns]
+    patches = [ColumnPatch(column.path, column.column, column.values[label_sources[column.path]]) for column in columns]
     other = run(FalseLabels(patches)) if patches else None
     if other is None:
         return ()
@@ -74,7 +76,7 @@ def _reached_rows(score: RunScore, *, only_scored: bool) -> dict[ValuePath, Arra
 
 
 def _shuffle(
-    donors: RowNumbers, rows: RowNumbers, is_reached: Array, side: BaseRows, entropy: np.random.Generator
+    label_sources: RowNumbers, rows: RowNumbers, is_reached: Array, side: BaseRows, entropy: np.random.Generator
 ) -> RowNumbers:
     """Let the rows of a side in one table show each other's labels, and return their places."""
     is_lost = side.numbers < 0
@@ -83,7 +85,7 @@ def _shuffle(
     kept = np.flatnonzero(class_of[rows] >= 0)
     if not len(kept):
         return kept
-    donors[kept] = entropy.permutation(kept)
+    label_sources[kept] = entropy.permutation(kept)
 
     is_here = is_lost & (side.positions >= 0) & (side.positions < len(rows))
     is_here[is_here] = ~is_reached[side.positions[is_here]]
@@ -95,5 +97,5 @@ def _shuffle(
         others = kept[class_of[rows[kept]] != own_class]
         if len(others):
             chosen[has_same_class & (side.classes[is_here] == own_class)] = entropy.choice(others)
-    donors[lost] = chosen
+    label_sources[lost] = chosen
     return np.concatenate([kept, lost])

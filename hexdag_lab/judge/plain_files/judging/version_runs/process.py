@@ -23,10 +23,10 @@ from hexdag_lab.judge.plain_files.fixes.fixed_file import write_fixes
 from hexdag_lab.judge.plain_files.judging.first_process import run_checks
 from hexdag_lab.judge.plain_files.judging.folds.baseline import Baseline
 from hexdag_lab.judge.plain_files.judging.folds.hiding import LabelLayout
-from hexdag_lab.judge.plain_files.judging.folds.openings import LabelOpening, Openings
+from hexdag_lab.judge.plain_files.judging.folds.hiding_points import HidingPoint, HidingPoints
 from hexdag_lab.judge.plain_files.judging.folds.preparation import make_folds
 from hexdag_lab.judge.plain_files.judging.folds.prepared_file import PredictedFolds
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold, keep_rare_rows
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold, keep_rare_rows
 from hexdag_lab.judge.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 from hexdag_lab.judge.plain_files.rows.scorers import Scorer
 from hexdag_lab.judge.plain_files.running.confinement.child import Sender
@@ -406,18 +406,20 @@ class _Version:
             baseline.splitter = replace(chosen.splitter, written=Fold(*(swap.own for swap in self._run.swaps)))
         layout = LabelLayout(chosen.splitter.given_rows(), [])
         # Unlike an experiment, it may open all that the first run has opened.
-        start = Openings(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
-        opening = LabelOpening(start._replace(loads=self._recorded.loads), {}, layout)
+        start = (
+            HidingPoints(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
+        )
+        point = HidingPoint(start._replace(loads=self._recorded.loads), {}, layout)
         scored = []
         labels = []
         predictions = []
         for fold in self._make_folds(first):
-            predicted = baseline.run(opening, fold, baseline.true_donors).predicted
+            predicted = baseline.run(point, fold, baseline.true_label_sources).predicted
             if predicted is not None:
                 scored.append(fold.scored)
                 labels.append(predicted.labels)
                 predictions.append(predicted.predictions)
-        groups = chosen.splitter.arrangement.groups(np.concatenate(scored))
+        groups = chosen.splitter.cv_strategy.groups(np.concatenate(scored))
         return PredictedFolds(scored, predictions, np.concatenate(labels), groups)
 
     def _make_folds(self, first: FirstRun) -> list[Fold]:
@@ -427,7 +429,7 @@ class _Version:
         splitter = first.splitter
         tables = first.arguments or splitter.tables
         folds = (fold_with(splitter, scored, hidden) for scored, hidden in base.folds)
-        return [keep_rare_rows(fold, tables, splitter.labels, splitter.arrangement) for fold in folds]
+        return [keep_rare_rows(fold, tables, splitter.labels, splitter.cv_strategy) for fold in folds]
 
 
 def rows_of_folds(split_rows: PredictedRows, folds: PredictedFolds) -> PredictedRows:

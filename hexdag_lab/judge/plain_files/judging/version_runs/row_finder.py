@@ -56,14 +56,14 @@ class RowFinder:
         folds: The fold of each scored row; empty without a cross-validation.
         is_split: Whether their split was seen.
         test_side: The test rows as the model got them; None if that was not seen.
-        arrangement: Whether the rows are independent, in groups or in the order of time; None if that is not known.
+        cv_strategy: Whether the rows are independent, in groups or in the order of time; None if that is not known.
     """
 
     def __init__(self, checked: CheckedRun, main: SeenEvaluation) -> None:
         test = next((sides.test for sides in rows_of(checked).sides if sides.is_main), None)
         self._main = main
         self.test_side = test
-        self.arrangement = None if main.candidate is None else main.candidate.splitter.arrangement
+        self.cv_strategy = None if main.candidate is None else main.candidate.splitter.cv_strategy
         self.is_split = True
         split = _of_folds(checked.trace, main) or _of_study(main) or _of_subscripts(checked.trace, main, test)
         if split is None:
@@ -117,8 +117,8 @@ class ProbedRows:
 
     def times(self, positions: Array) -> Array | None:
         """Return their order in time; None if they are shuffled, so that no label can be a lag."""
-        if isinstance(arrangement := self._finder.arrangement, InTime):
-            return arrangement.positions_of(self._rows)
+        if isinstance(cv_strategy := self._finder.cv_strategy, InTime):
+            return cv_strategy.positions_of(self._rows)
         if len(self._rows) < 2:  # as in a fold of LeaveOneOut
             return None
         steps = np.diff(positions[self.places] if len(positions) else self._rows)

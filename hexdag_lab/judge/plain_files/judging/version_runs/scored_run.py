@@ -14,7 +14,7 @@ from hexdag_lab.core.base.codec import compact, decode, encode
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.saved_inputs import SavedInputs
 from hexdag_lab.core.runs.metrics import Direction
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from hexdag_lab.judge.plain_files.rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 
 UNKNOWN: Array = np.zeros(0)

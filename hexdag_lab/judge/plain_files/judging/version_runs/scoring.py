@@ -184,8 +184,8 @@ class RunScore:
         checked, main = self.checked, self.main
         identities, table = self.identities
         scored = self.rows.scored
-        arrangement = self.rows.arrangement
-        groups = None if arrangement is None else arrangement.groups(scored)
+        cv_strategy = self.rows.cv_strategy
+        groups = None if cv_strategy is None else cv_strategy.groups(scored)
         if groups is None and len(np.unique(scored)) < len(scored):  # the file's folds score a row several times
             groups = scored
         test = identities.take(scored)._replace(folds=self.rows.folds, groups=UNKNOWN if groups is None else groups)
@@ -204,7 +204,7 @@ class RunScore:
             metric=self._metric_facts(test.labels if sampled_labels is None else sampled_labels),
             code=code._replace(computed_inputs=self._computed_inputs()),
             table=table,
-            is_ordered=arrangement is not None and arrangement.is_ordered,
+            is_ordered=cv_strategy is not None and cv_strategy.is_ordered,
             has_unseeded_rows=any(facts.draws_unseeded for facts in down_to_split),
             modules=tuple(checked.modules),
             failing=tuple(statement_hash(checked.run.statements[index].node) for index in checked.run.failed),

@@ -11,7 +11,7 @@ import pandas as pd
 
 from hexdag_lab.judge.plain_files.checks.overlap import find_copied_rows
 from hexdag_lab.judge.plain_files.facts.checked_run import CheckedRun
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, codes_of
 from hexdag_lab.judge.plain_files.rows.rows import are_among, combined, hash_rows
 from hexdag_lab.judge.plain_files.rows.time_order import InTime
@@ -115,9 +115,9 @@ def record_split(
 
     record = SplitRecord(codes_of(labels), located.hashes, located.positions, contents).with_folds(folds)
     all_rows = np.arange(len(labels))
-    if isinstance(finder.arrangement, InTime):
-        record = record._replace(times=finder.arrangement.positions_of(all_rows))
-    elif finder.arrangement is not None and (groups := finder.arrangement.groups(all_rows)) is not None:
+    if isinstance(finder.cv_strategy, InTime):
+        record = record._replace(times=finder.cv_strategy.positions_of(all_rows))
+    elif finder.cv_strategy is not None and (groups := finder.cv_strategy.groups(all_rows)) is not None:
         record = record._replace(groups=groups)
     return record, is_copy
 
@@ -125,7 +125,7 @@ def record_split(
 def fold_with(splitter: Splitter, scored: RowNumbers, hidden: RowNumbers) -> Fold:
     """Return the fold of the training rows that scores some of them, and does not train on the `hidden` ones."""
     holdout = splitter.holdout
-    order = splitter.arrangement
+    order = splitter.cv_strategy
     if isinstance(order, InTime):
         distance = order.start_of(holdout.scored) - order.start_of(scored)
         train = order.move_back(holdout.train, distance, keeps_start=True)

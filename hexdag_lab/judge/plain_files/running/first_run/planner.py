@@ -131,7 +131,7 @@ class Planner:
             folds=0,
             others=tuple(others),
             line=chosen.cell if is_script else 0,
-            is_ordered=self._splitter.arrangement.is_ordered,
+            is_ordered=self._splitter.cv_strategy.is_ordered,
             is_cross_validated=self._splitter.is_cross_validation,
             model_name=self._shipped.name,
             label=label_name(self._splitter, run.tables),
@@ -375,7 +375,7 @@ def resampling_above(run: PlainRun, split: RunMoment, rows: int, *, has_copies: 
 def find_duplicates(trace: Trace, splitter: Splitter) -> list[int]:
     """Return the positions of the test rows that repeat a training row, unless they are as few as in honest tables."""
     tables = split_tables(trace, splitter) or splitter.tables
-    if splitter.arrangement.qualifier or not tables:
+    if splitter.cv_strategy.qualifier or not tables:
         return []
     duplicates = repeated_rows([*tables, splitter.labels], splitter.holdout.train, splitter.holdout.scored)
     return duplicates if len(duplicates) > MIN_DUPLICATE_SHARE * len(splitter.holdout.scored) else []

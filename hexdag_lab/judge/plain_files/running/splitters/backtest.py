@@ -14,7 +14,7 @@ from typing import Any, ClassVar, NamedTuple, Self
 
 import numpy as np
 
-from hexdag_lab.judge.plain_files.rows.arrangement import Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import Fold
 from hexdag_lab.judge.plain_files.rows.labels import RowNumbers, length
 from hexdag_lab.judge.plain_files.rows.time_order import InTime, find_time
 from hexdag_lab.judge.plain_files.running.tracing.trace import RowSelection, SeenScore, Trace
@@ -85,7 +85,7 @@ class BacktestSplitter(Splitter):
                 labels=labels,
                 tables=tables,
                 holdout=holdout,
-                arrangement=order,
+                cv_strategy=order,
                 repeats=len(scoring.calls),
                 turns=turns,
                 tests=scoring.tests,

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, Self
 
 import numpy as np
 
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, column_of, source_column, take
 from hexdag_lab.judge.plain_files.rows.time_order import by_position
 from hexdag_lab.judge.plain_files.running.tracing.trace import Division, RunMoment, Trace
@@ -65,16 +65,16 @@ class CallSplitter(Splitter):
             second_side = second.side
             holdout = Fold(train, test[second.rows], test[second.other_rows])
         tables = [*division.arrays, *division.nearby]
-        arrangement = Arrangement()
+        cv_strategy = CVStrategy()
         if not division.options.get("shuffle", True):  # people turn it off to test on the latest rows
-            arrangement = by_position(tables, holdout, division.rows)
+            cv_strategy = by_position(tables, holdout, division.rows)
         return cls(
             moment=division.moment,
             last_split=sides[0].division.moment,
             labels=sides[-1].labels,
             tables=tables,
             holdout=holdout,
-            arrangement=arrangement,
+            cv_strategy=cv_strategy,
             options=division.options,
             second_side=second_side,
         )
@@ -87,7 +87,7 @@ class CallSplitter(Splitter):
     def folds(self, count: int) -> list[Fold]:
         """Return folds that have the file's share of validation rows."""
         folds = super().folds(count)
-        if self.second_side is None or self.arrangement.is_ordered:  # windows of time have theirs already
+        if self.second_side is None or self.cv_strategy.is_ordered:  # windows of time have theirs already
             return folds
         n_scored = len(self.holdout.scored)
         scored_share = n_scored / (n_scored + len(self.holdout.validation))

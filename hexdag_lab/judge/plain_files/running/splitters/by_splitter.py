@@ -10,7 +10,7 @@ import numpy as np
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.code.secrets import masked_code
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold, InGroups, are_apart, find_groups
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, length
 from hexdag_lab.judge.plain_files.rows.time_order import by_position, find_time
 from hexdag_lab.judge.plain_files.running.tracing.trace import Division, Trace
@@ -83,7 +83,7 @@ class FoldsSplitter(Splitter):
             labels=labels,
             tables=[*division.arrays, *division.nearby],
             holdout=holdout,
-            arrangement=_infer_arrangement(division, holdout),
+            cv_strategy=_infer_cv_strategy(division, holdout),
             repeats=repeats,
             options=division.options,
             is_call=division.kind == "validation",
@@ -106,7 +106,7 @@ class FoldsSplitter(Splitter):
 
     def describe(self, folds: int) -> str:
         """Say in one line how the file validates, and what a study makes of it."""
-        validation = f"{self.fold_count:,} folds{self.arrangement.qualifier}"
+        validation = f"{self.fold_count:,} folds{self.cv_strategy.qualifier}"
         if self.fold_count > MAX_BUNDLES:
             validation += f", in {MAX_BUNDLES} bundles"
         return f"{validation}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
@@ -135,7 +135,7 @@ class PairSplitter(Splitter):
             labels=labels,
             tables=[*division.arrays, *division.nearby],
             holdout=holdout,
-            arrangement=_infer_arrangement(division, holdout),
+            cv_strategy=_infer_cv_strategy(division, holdout),
             options=division.options,
         )
 
@@ -175,7 +175,7 @@ def _tests_on_later_rows(division: Division) -> bool:
     return all(train.max() < test.min() for train, test in division.pairs)
 
 
-def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
+def _infer_cv_strategy(division: Division, holdout: Fold) -> CVStrategy:
     """Return the rule that the splitter follows: by its class if that is known, and else by the rows that it gives."""
     tables = [*division.arrays, *division.nearby]
 
@@ -191,7 +191,7 @@ def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
 
     # The user has chosen independent rows, so a column that happens to be apart means nothing.
     if "KFold" in division.name or "Shuffle" in division.name:
-        return Arrangement()
+        return CVStrategy()
 
     # A list of pairs, or a custom splitter, says nothing of its rule. If the file leaves each year out in turn, the
     # last fold is later than its training rows too, so the first must be as well.
@@ -201,7 +201,7 @@ def _infer_arrangement(division: Division, holdout: Fold) -> Arrangement:
         return last_order
     if division.groups is not None and are_apart(division.groups, holdout):
         return InGroups("", division.groups)
-    return find_groups(tables, holdout) or Arrangement()
+    return find_groups(tables, holdout) or CVStrategy()
 
 
 def _with_more_folds(division: Division) -> str:

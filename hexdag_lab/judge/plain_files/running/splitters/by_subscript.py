@@ -9,7 +9,7 @@ import numpy as np
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.code.secrets import masked_code
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold, InGroups, are_apart, find_groups
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, length
 from hexdag_lab.judge.plain_files.rows.time_order import InTime, find_time
 from hexdag_lab.judge.plain_files.running.tracing.trace import RowSelection, Trace
@@ -55,8 +55,8 @@ class SubscriptSplitter(Splitter):
         sides = [selection for selection in selections if _is_side(selection.rows, holdout)]
         first = sides[0]
         tables = [*tables_of(sides), *first.nearby]
-        arrangement = _infer_arrangement(trace, tables, holdout, len(labels))
-        if arrangement is None:
+        cv_strategy = _infer_cv_strategy(trace, tables, holdout, len(labels))
+        if cv_strategy is None:
             test = next(selection for selection in sides if np.array_equal(selection.rows, holdout.scored))
             raise _unknown_rule(test)
         return cls(
@@ -64,15 +64,15 @@ class SubscriptSplitter(Splitter):
             labels=labels,
             tables=tables,
             holdout=holdout,
-            arrangement=arrangement,
-            windows=_late_windows(arrangement, holdout, disjoint),
+            cv_strategy=cv_strategy,
+            windows=_late_windows(cv_strategy, holdout, disjoint),
         )
 
     def deal(self, fold: Fold) -> Deal:
         """Let the file's subscripts give the fold's rows."""
         written = self.written or self.holdout
         swaps = [(written.train, fold.train), (written.scored, fold.scored)]
-        order = self.arrangement
+        order = self.cv_strategy
         if isinstance(order, InTime):
             distance = order.start_of(self.holdout.scored) - order.start_of(fold.scored)
             for rows in self.windows:
@@ -93,7 +93,7 @@ def _is_side(rows: RowNumbers, holdout: Fold) -> bool:
     return np.array_equal(rows, holdout.train) or np.array_equal(rows, holdout.scored)
 
 
-def _infer_arrangement(trace: Trace, tables: list[Any], holdout: Fold, n_rows: int) -> Arrangement | None:
+def _infer_cv_strategy(trace: Trace, tables: list[Any], holdout: Fold, n_rows: int) -> CVStrategy | None:
     """Return the rule by which the file has chosen its test rows; None if the run does not show it.
 
     A subscript shows only which rows the file takes. The folds must follow the same rule, or they would reward a model
@@ -121,7 +121,7 @@ def _infer_arrangement(trace: Trace, tables: list[Any], holdout: Fold, n_rows: i
     # `df.iloc[test]`: `train_test_split` has drawn one item for each test row, so row numbers or unique ids.
     drawn = [division.pairs[0][1] for division in trace.divisions if division.kind == "call" and division.pairs]
     if any(len(test) == n_test for test in drawn):
-        return Arrangement()
+        return CVStrategy()
 
     # It has drawn something else, perhaps ids that the file looks up without `isin`. A column must confirm that.
     if drawn and order is None:
@@ -138,11 +138,11 @@ def _unknown_rule(test: RowSelection) -> Refused:
     return Refused(text, rule="no-score", fix=fix)
 
 
-def _late_windows(arrangement: Arrangement, holdout: Fold, disjoint: list[RowNumbers]) -> list[RowNumbers]:
+def _late_windows(cv_strategy: CVStrategy, holdout: Fold, disjoint: list[RowNumbers]) -> list[RowNumbers]:
     """Return the other windows, such as a validation period, which would have a fold's scored rows if they stayed."""
-    if not isinstance(arrangement, InTime):
+    if not isinstance(cv_strategy, InTime):
         return []
-    windows = {rows.tobytes(): rows for rows in disjoint if arrangement.is_window(rows)}
+    windows = {rows.tobytes(): rows for rows in disjoint if cv_strategy.is_window(rows)}
     # One that ends in the first half, as `df[:5]` does, is not counted back from the test rows.
-    middle = arrangement.start_of(holdout.scored) / 2
-    return [rows for rows in windows.values() if arrangement.start_of(rows) + len(rows) > middle]
+    middle = cv_strategy.start_of(holdout.scored) / 2
+    return [rows for rows in windows.values() if cv_strategy.start_of(rows) + len(rows) > middle]

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Self
 import numpy as np
 import pandas as pd
 
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold, find_groups
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold, find_groups
 from hexdag_lab.judge.plain_files.rows.labels import RowNumbers, column_of, length, places_of
 from hexdag_lab.judge.plain_files.rows.tables import ValuePath, as_frame, column_names, tables_in
 from hexdag_lab.judge.plain_files.rows.time_order import find_time
@@ -62,13 +62,13 @@ class GivenSplitter(Splitter):
         joined = [pd.concat(pair) for pair in frames if pair[0] is not None]
         moment = max((read.moment for pair in twins for read in pair), key=lambda moment: moment.clock)
         # Only the columns show how the split was made. Time comes first, because later months are apart like groups.
-        arrangement = find_time(joined, holdout) or find_groups(joined, holdout) or Arrangement()
+        cv_strategy = find_time(joined, holdout) or find_groups(joined, holdout) or CVStrategy()
         return cls(
             moment=moment,
             labels=labels,
             tables=joined,
             holdout=holdout,
-            arrangement=arrangement,
+            cv_strategy=cv_strategy,
             twins=[(train.path, test.path) for train, test in twins],
         )
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Self
 
-from hexdag_lab.judge.plain_files.rows.arrangement import Arrangement, Fold
+from hexdag_lab.judge.plain_files.rows.cv_strategy import CVStrategy, Fold
 from hexdag_lab.judge.plain_files.rows.labels import Array, RowNumbers, column_of, length, places_of, take
 from hexdag_lab.judge.plain_files.rows.tables import ValuePath
 from hexdag_lab.judge.plain_files.running.tracing.trace import RowSelection, RunMoment, SeenScore, Trace
@@ -47,7 +47,7 @@ class Splitter(ABC):
         labels: Those of all rows that are divided.
         tables: The tables of these rows, those that the file divides first.
         holdout: The rows of the verdict.
-        arrangement: Whether the rows are independent, in groups or in the order of time.
+        cv_strategy: Whether the rows are independent, in groups or in the order of time.
         repeats: How many calls of the metric make the score.
     """
 
@@ -57,7 +57,7 @@ class Splitter(ABC):
     labels: Array
     tables: list[Any]
     holdout: Fold
-    arrangement: Arrangement
+    cv_strategy: CVStrategy
     repeats: int = 1
 
     @classmethod
@@ -76,7 +76,7 @@ class Splitter(ABC):
 
     def folds(self, count: int) -> list[Fold]:
         """Return up to `count` folds of the training rows."""
-        return self.arrangement.folds(self.holdout, self.labels, count)
+        return self.cv_strategy.folds(self.holdout, self.labels, count)
 
     def calls_of(self, scored: ScoredLabels) -> list[SeenScore]:
         """Return the calls of the metric that make the score."""
@@ -92,7 +92,7 @@ class Splitter(ABC):
 
     def describe(self, folds: int) -> str:
         """Say in one line how the file validates, and what a study makes of it."""
-        return self.arrangement.describe(self.holdout, folds)
+        return self.cv_strategy.describe(self.holdout, folds)
 
 
 def tables_of(selections: Sequence[RowSelection]) -> list[Any]:

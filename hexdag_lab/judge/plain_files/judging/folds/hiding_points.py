@@ -65,7 +65,7 @@ class RecordedLag(NamedTuple):
         return LagPatch(self.key, self.column, len(self.values), places, index, self.values[places])
 
 
-class LabelOpening(NamedTuple):
+class HidingPoint(NamedTuple):
     """A start whose tables still have the true labels, and where these are.
 
     Attributes:
@@ -103,7 +103,7 @@ def _apply_patches(root: object, value: Any, patches: Iterable[ColumnPatch]) -> 
     return value
 
 
-class Openings:
+class HidingPoints:
     """Makes the candidates. Only a run of the unchanged code tells whether one works."""
 
     def __init__(self, first: FirstRun, copy: PrivateCopy) -> None:
@@ -123,32 +123,32 @@ class Openings:
         reads = _index_reads(self._reads if results is None else results)
         return Start(0, self._first.request.directory, None, reads, self._first.settings, loads=self._first.loads)
 
-    def at_readers(self) -> Iterator[LabelOpening]:
-        """Yield the openings whose table comes from a reader."""
+    def at_readers(self) -> Iterator[HidingPoint]:
+        """Yield the points whose table comes from a reader."""
         start = self.at_top()
-        opening = self._with_table(start, self._reads)
-        if opening is None:
+        point = self._with_table(start, self._reads)
+        if point is None:
             return
-        variants = [opening]
-        if any((hidden.rows is not None and (hidden.rows < 0).any()) for hidden in opening.layout.columns):
-            variants += filter(None, [self._without_dropped_rows(opening)])
+        variants = [point]
+        if any((hidden.rows is not None and (hidden.rows < 0).any()) for hidden in point.layout.columns):
+            variants += filter(None, [self._without_dropped_rows(point)])
         # A duplicate that the file drops has the label of its twin.
         is_deduplicated = "duplicate" in self._first.request.file.text()
         yield from reversed(variants) if is_deduplicated else variants
 
-    def _without_dropped_rows(self, opening: LabelOpening) -> LabelOpening | None:
-        reads = dict(opening.start.reads)
-        keys = {hidden.path[0] for hidden in opening.layout.columns}
-        for path, rows in opening.layout.rows.items():
+    def _without_dropped_rows(self, point: HidingPoint) -> HidingPoint | None:
+        reads = dict(point.start.reads)
+        keys = {hidden.path[0] for hidden in point.layout.columns}
+        for path, rows in point.layout.rows.items():
             if path[0] in keys:
-                kept = take(opening.tables[path], np.flatnonzero(rows >= 0))
+                kept = take(point.tables[path], np.flatnonzero(rows >= 0))
                 value = with_member(reads[path[0]].value.view(), path[1:], kept)
                 reads[path[0]] = reads[path[0]]._replace(value=PickledValue.of(value))
-        shorter = self._with_table(opening.start._replace(reads=reads), self._reads)
+        shorter = self._with_table(point.start._replace(reads=reads), self._reads)
         return shorter and shorter._replace(is_complete=False)
 
-    def at_functions(self) -> Iterator[LabelOpening]:
-        """Yield the openings whose table is the result of a user-defined function: the earliest ones, and the last."""
+    def at_functions(self) -> Iterator[HidingPoint]:
+        """Yield the points whose table is the result of a user-defined function: the earliest ones, and the last."""
         above = [
             result
             for result in self._first.results
@@ -161,9 +161,9 @@ class Openings:
         for result in above:
             outside = [read for read in self._reads if not result.began < read.moment.clock < result.moment.clock]
             reads = [self._without_rows(read) if read.moment.clock < result.began else read for read in outside]
-            opening = self._with_table(self.at_top([*reads, result]), [result])
-            if opening is not None:
-                yield opening._replace(is_complete=False)
+            point = self._with_table(self.at_top([*reads, result]), [result])
+            if point is not None:
+                yield point._replace(is_complete=False)
 
     def _without_rows(self, read: SeenResult) -> SeenResult:
         """The user's function may compute the labels from this table, and changed code could do so too."""
@@ -173,7 +173,7 @@ class Openings:
                 value = with_member(value, path, table[:0])
         return read._replace(value=PickledValue.of(value))
 
-    def _with_table(self, start: Start, candidates: list[SeenResult]) -> LabelOpening | None:
+    def _with_table(self, start: Start, candidates: list[SeenResult]) -> HidingPoint | None:
         rows = max(MIN_OPAQUE_ROWS, len(self._splitter.holdout.scored))
         reads = {key: read for key, read in start.reads.items() if not has_opaque_rows(read.value.view(), rows)}
         start = start._replace(reads=reads)
@@ -181,20 +181,20 @@ class Openings:
         layout = self.finder.locate(tables, may_be_computed=True)
         keys = {hidden.path[0] for hidden in layout.columns if hidden.rows is not None}
         table = next((result for result in candidates if result.key in keys), None)
-        opening = LabelOpening(start, tables, layout, table)
-        return None if table is None or self.unhidden_in(opening) else opening
+        point = HidingPoint(start, tables, layout, table)
+        return None if table is None or self.unhidden_in(point) else point
 
-    def unhidden_in(self, opening: LabelOpening) -> list[Any]:
+    def unhidden_in(self, point: HidingPoint) -> list[Any]:
         """Return the paths of the tables that seem to have the labels in rows that could not be matched."""
         splitter = self._splitter
-        columns = opening.layout.columns
+        columns = point.layout.columns
         name = next((hidden.name for hidden in columns if hidden.name and not hidden.name.isdigit()), None)
         labels = TrueLabels([splitter.labels[splitter.holdout.scored], splitter.labels], name)
         hidden = {hidden.path for hidden in columns}
-        return [path for path, table in opening.tables.items() if path not in hidden and labels.are_in(table)]
+        return [path for path, table in point.tables.items() if path not in hidden and labels.are_in(table)]
 
-    def at_variables(self, end: int | None = None) -> Iterator[LabelOpening]:
-        """Yield the openings that start at the split, with the variables that the statements before `end` need."""
+    def at_variables(self, end: int | None = None) -> Iterator[HidingPoint]:
+        """Yield the points that start at the split, with the variables that the statements before `end` need."""
         first = self._first
         if first.snapshot is None or self._splitter.given_rows():
             return
@@ -226,9 +226,9 @@ class Openings:
         arguments = [] if first.is_nested else self._argument_columns()
         layout = self.finder.locate(tables, may_be_computed=not arguments)
         if layout.columns:
-            yield LabelOpening(start, tables, LabelLayout(layout.rows, layout.columns + arguments), None, False)
+            yield HidingPoint(start, tables, LabelLayout(layout.rows, layout.columns + arguments), None, False)
         if arguments:
-            yield LabelOpening(start, tables, LabelLayout(layout.rows, arguments), None, False)
+            yield HidingPoint(start, tables, LabelLayout(layout.rows, arguments), None, False)
 
     def _is_import(self, index: int) -> bool:
         return isinstance(self._first.statements[index].node, ImportStatement)
@@ -271,13 +271,11 @@ class Openings:
         """Return the start at the top from which the user's code has the true labels until its split."""
         return self.at_top()._replace(split_digest=digest_tables(*self._first.arguments))
 
-    def within(self, variables: dict[tuple[str, str], Any]) -> LabelOpening:
-        """Return the opening for `at_split`, given the variables that the code has there."""
+    def within(self, variables: dict[tuple[str, str], Any]) -> HidingPoint:
+        """Return the point for `at_split`, given the variables that the code has there."""
         tables = {path: table for key, value in variables.items() for path, table in tables_in(value, (VARIABLES, key))}
         layout = self.finder.locate(tables)
-        return LabelOpening(
-            self.at_split(), tables, LabelLayout(layout.rows, layout.columns + self._argument_columns())
-        )
+        return HidingPoint(self.at_split(), tables, LabelLayout(layout.rows, layout.columns + self._argument_columns()))
 
 
 def _index_reads(results: Iterable[SeenResult]) -> dict[ReadKey, RecordedRead]:

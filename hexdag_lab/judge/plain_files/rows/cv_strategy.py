@@ -1,4 +1,4 @@
-"""How the rows depend on each other, which decides the folds, the interval, and how labels are hidden."""
+"""`CVStrategy`: how the rows depend on each other, which decides the folds, the interval, and the false labels."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ class Fold(NamedTuple):
     validation: RowNumbers = np.arange(0)
 
 
-class Arrangement:
-    """Rows that are independent."""
+class CVStrategy:
+    """Rows that are independent, as for `KFold`. The subclasses are for rows in groups, and in the order of time."""
 
     is_ordered = False
     qualifier = ""  #: as in "5 folds by patient"
@@ -42,9 +42,9 @@ class Arrangement:
         """Return what the interval keeps together among some scored rows."""
         return None
 
-    def hide(self, donors: RowNumbers, fold: Fold, entropy: np.random.Generator) -> None:
-        """Let the scored rows show the labels of other rows. `donors` says for each row whose label it shows."""
-        donors[fold.scored] = entropy.permutation(fold.scored)
+    def hide(self, label_sources: RowNumbers, fold: Fold, entropy: np.random.Generator) -> None:
+        """Let the scored rows show the labels of other rows. `label_sources` says for each row whose label it shows."""
+        label_sources[fold.scored] = entropy.permutation(fold.scored)
 
     def beginnings(self, holdout: Fold, labels: Array, *, has_lags: bool = False) -> list[Fold]:
         """Return parts of the holdout whose predictions must not depend on its other rows."""
@@ -59,7 +59,7 @@ class Arrangement:
         return ""
 
 
-class InGroups(Arrangement):
+class InGroups(CVStrategy):
     """Rows that share a patient, a customer or the like."""
 
     def __init__(self, name: str, groups: Any) -> None:
@@ -135,14 +135,14 @@ def find_groups(tables: Iterable[Any], holdout: Fold) -> InGroups | None:
     return None
 
 
-def keep_rare_rows(fold: Fold, tables: Iterable[Any], labels: Array, arrangement: Arrangement) -> Fold:
+def keep_rare_rows(fold: Fold, tables: Iterable[Any], labels: Array, cv_strategy: CVStrategy) -> Fold:
     """Move the scored rows whose label or category no training row has to the training side.
 
     The user's encoders and model work on the original split, and may fail on a value that they have never seen."""
-    if arrangement.is_ordered:  # it would train on the future
+    if cv_strategy.is_ordered:  # it would train on the future
         return fold
     is_rare = _has_unseen_value(fold, tables, labels)
-    groups = arrangement.groups(fold.scored)
+    groups = cv_strategy.groups(fold.scored)
     if groups is not None:  # a group moves whole
         is_rare = np.isin(groups, groups[is_rare])
     if is_rare.all():
