@@ -1,4 +1,8 @@
-"""Our own agents, a folder for each. `listing` has the list of them."""
+"""The built-in agents, which propose edits in a study: the tuner, the feature finder, the prompt writer.
+
+Each has a folder, in which `agent.py` is the place to begin. `listing.py` has the list of them, which the defaults, the
+command and the screens all read.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The automatic fixes. They write code, and a run decides whether it is offered. Each is a file, and a line here."""
+"""The automatic fixes of the mistakes that checks find. A new one is a file, and a line here.
+
+A fix only writes code, and a run of that code decides whether it is offered. Begin with `random_state.py` as an
+example. `code.py` has what the fixes share, and `fixed_file.py` combines them.
+"""
 
 from __future__ import annotations
 

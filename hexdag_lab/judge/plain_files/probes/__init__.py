@@ -1,4 +1,8 @@
-"""The probes of a change, for an edit and for the proposal of a study. A new one is a file, named in `PROBES`."""
+"""The probes of a change, for an edit and for the proposal of a study. A new one is a file, named in `PROBES`.
+
+A probe runs the changed code under other conditions, such as false test labels, and yields findings. Begin with
+`probed_change.py`, which says what a probe may ask for, and with `false_labels.py` as an example.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares the user's file with a base, on the same test rows.
+"""Compares the user's file with a base, on the same test rows. Begin with `compare.py`.
 
 The interval includes the spread of an unseeded model's fits. For a split by groups or by time, it counts whole groups
 or blocks, and for a cross-validation, the predictions of all folds are compared. Test rows with a duplicate among the

@@ -1,1 +1,5 @@
-"""Keeps user code from the real files: its process, the private copy of the first run, and later runs' isolation."""
+"""Keeps the user's code from changing real files while the judge runs it.
+
+Begin with `child.py`, which starts the process. The first run gets a private copy of the project (`private_copy.py`),
+and later runs are cut off from the files and the network (`isolation.py`).
+"""
