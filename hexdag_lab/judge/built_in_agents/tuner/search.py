@@ -320,10 +320,8 @@ def _tuning_reason(
     title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
     how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
     if candidate.model != space.own:
-        return (
-            f"{how} {title}, {_relation_to_own(space, title, keeps_user_model=keeps_user_model)}: "
-            f"{_listed(candidate.values)}"
-        )
+        relation = _relation_to_own(space, title, keeps_user_model=keeps_user_model)
+        return f"{how} {title}, {relation}: {_listed(candidate.values)}"
     return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
 
 
