@@ -3,7 +3,7 @@
 A check gets a `CheckedRun`, and yields that it has passed, what it found, or why it cannot run. Only one that makes
 remarks, or is about code that the file lacks, may yield nothing. Each id has a section in `docs/judge/checks.md`.
 
-Begin with `held_out.py` as an example, and with `facts/checked_run.py` for what a check can see.
+Begin with `enough_rows.py` as an example, and with `facts/checked_run.py` for what a check can see.
 """
 
 from __future__ import annotations
