@@ -1,7 +1,8 @@
-"""Works around a bug of CPython before 3.11.8 (gh-106905), for all callers of `ast.parse` and `ast.literal_eval`.
+"""Works around a bug of CPython before 3.11.8 (gh-106905), for `ast.parse`, `ast.literal_eval` and notebooks' cells.
 
 There, all parses share one counter. If the garbage collector runs Python code during a parse, and that code or another
-thread parses too, the first fails with "SystemError: AST constructor recursion depth mismatch".
+thread parses too, the first fails with "SystemError: AST constructor recursion depth mismatch". A failed task of
+asyncio is enough: when it is collected, its traceback is logged, and Python parses the lines to underline them.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from typing import ParamSpec, TypeVar
 
 P = ParamSpec("P")
 T = TypeVar("T")
-FIXED_IN = (3, 11, 8)
+HAS_BUG = sys.version_info < (3, 11, 8)
 MAX_ATTEMPTS = 5
 
 
@@ -43,5 +44,14 @@ def guarded(parse: Callable[P, T]) -> Callable[P, T]:
     return guarded_parse
 
 
-if sys.version_info < FIXED_IN:
+def guard_cells() -> None:
+    """Guard IPython's parser, which does not call `ast.parse`. In a notebook, IPython is loaded before we are."""
+    module = sys.modules.get("IPython.core.compilerop")
+    compiler = getattr(module, "CachingCompiler", None)
+    if HAS_BUG and compiler:
+        compiler.ast_parse = guarded(compiler.ast_parse)
+
+
+if HAS_BUG:
     ast.parse = guarded(ast.parse)
+guard_cells()
