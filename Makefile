@@ -19,43 +19,43 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
-test test-required test-slow test-all: export QUICK_PYTHON_START := 1
-test test-required test-slow test-all test-deep: export OMP_WAIT_POLICY := PASSIVE
-test test-required test-slow test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
+test test-always test-changed test-all: export QUICK_PYTHON_START := 1
+test test-always test-changed test-all test-deep: export OMP_WAIT_POLICY := PASSIVE
+test test-always test-changed test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
-.PHONY: help install demo test test-required test-slow test-all test-deep test-training test-model-clients test-frameworks test-stalled local-llm lint docs format notebooks pythons bench soak \
-	screenshots lock clean node-modules bundles extension-check required-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
+.PHONY: help install demo test lint test-all test-always test-changed test-deep test-training test-model-clients test-frameworks \
+	test-stalled local-llm docs format notebooks pythons bench soak screenshots lock clean node-modules bundles extension-check \
+	always-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
 
+# A target is listed first if its comment starts with three #, and among the others with two.
 help:
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-18s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.* ### ' '/^[a-z-]+:.* ### / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
+	@printf '\nLess often:\n'
+	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "  %-19s %s\n", $$1, $$2 }' Makefile
+
+demo: ### a plan, a refund that waits, a killed worker, and a tested fix; also ARGS=research or ARGS=notebook
+	@sh .ci/bootstrap .venv-demo
+	@.venv-demo/bin/hexdag-lab demo $(ARGS)
+
+test: install ### the quick tests of the main way; they need only Python
+	$(PYTEST) $(PROCESSES) --tier quick $(ARGS)
+
+lint: node-modules ### style, types, the imports between the parts, and that the bundles are up to date
+	$(BIN)/ruff check
+	$(BIN)/ruff format --check
+	$(BIN)/mypy
+	$(BIN)/lint-imports --no-logo
+	$(NODE) extensions/tools/bundles.ts --check
+	$(NODE) extensions/tools/lint.ts
+
+SHARD ?= 1/1
+test-all: all-tiers $(if $(filter 1/%,$(SHARD)),lint notebooks extension-check docs) ### every test, lint, the tutorials and the builds; SHARD=2/4 runs the second of four parts
 
 install: ## .venv with the locked packages and this checkout
 	@sh .ci/bootstrap
 
 node-modules: install
 	@sh .ci/node-modules
-
-demo: ## a plan, a refund that waits, a killed worker, and a tested fix; also ARGS=research or ARGS=notebook
-	@sh .ci/bootstrap .venv-demo
-	@.venv-demo/bin/hexdag-lab demo $(ARGS)
-
-# $(call beside,TARGETS,OPTIONS): the targets use the time in which tests wait, and are printed when they are done.
-define beside
-@mkdir -p build
-@{ $(MAKE) --no-print-directory $(1) >build/$@.log 2>&1; end=$$?; cat build/$@.log; exit $$end; } & rest=$$!; \
-	$(PYTEST) $(PROCESSES) $(2); tests=$$?; wait $$rest && exit $$tests
-endef
-
-# Each test belongs to one of the next three targets: see tests/selection/tiers.py. CI runs them in turn.
-test: install ## what each change has to pass: lint, the cheap tests and a few journeys
-	@sh .ci/packages
-	$(call beside,lint,--tier cheap $(ARGS))
-
-test-required: notebooks required-tier ## what CI always adds: the tutorials, the other quick tests, released programs, the simulation, the manual
-
-required-tier: node-modules
-	@sh .ci/packages
-	$(call beside,extension-check docs,--tier required $(ARGS))
 
 # $(call alone-then-others,OPTIONS,OPTIONS): the tests marked alone in one process, and then the others, also after a
 # failure. pytest ends with 5 if it has selected nothing, as a shard may of those few.
@@ -65,14 +65,19 @@ $(BIN)/python -m pytest $(call DURATIONS,-alone) -m alone $(1) $(call tests-with
 	$(PYTEST) $(PROCESSES) -m "not alone and not local_llm" $(2) && { [ $$alone = 0 ] || [ $$alone = 5 ]; }
 endef
 
-# $(call within,SECONDS): so many seconds of each of the MINUTES.
-within = --tier slow --changed-since="$(BASE)" --time-limit $$(($(or $(MINUTES),10) * $(1))) $(ARGS)
-# Work stealing would start each process in another part of the list, whatever the priorities.
-test-slow: node-modules ## the slow tests that fit into MINUTES=10, changed ones first; BASE=COMMIT says since when
-	$(call alone-then-others,$(call within,6),$(call within,54) --dist load --maxschedchunk 5)
+# CI runs the next two targets after `make test`. tests/selection says which tests each has.
+test-always: always-tier notebooks ## the releases' stores and interfaces, the simulation and the tutorials
 
-SHARD ?= 1/1
-test-all: all-tiers $(if $(filter 1/%,$(SHARD)),lint notebooks extension-check docs) ## all of these, without a time limit; SHARD=2/4 runs the second of four parts
+always-tier: install
+	@sh .ci/packages
+	$(PYTEST) $(PROCESSES) --tier always $(ARGS)
+
+# $(call within,SECONDS): so many seconds of each of the MINUTES.
+within = --tier by-diff --changed-since="$(BASE)" --time-limit $$(($(or $(MINUTES),10) * $(1))) $(ARGS)
+# Work stealing would start each process in another part of the list, whatever the priorities.
+test-changed: node-modules ## the other tests by the diff, for MINUTES=10; BASE=COMMIT says since when
+	@rm -f build/left-out.txt
+	$(call alone-then-others,$(call within,3),$(call within,57) --dist load --maxschedchunk 5)
 
 all-tiers: node-modules
 	$(call alone-then-others,--shard $(SHARD) $(ARGS),--shard $(SHARD) $(ARGS))
@@ -81,7 +86,7 @@ all-tiers: node-modules
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
 DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients test-frameworks deep-pythons deep-newest
 test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
-test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, the newest releases, a small real model
+test-deep: install ## before a release: all seeds and sizes, other Pythons, the newest libraries
 	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
 	[ -z "$$failed" ] || { echo "these stages have failed:$$failed" >&2; exit 1; }
 
@@ -106,17 +111,17 @@ deep-newest: node-modules
 	HEXDAG_DEPTH= .venv-newest/bin/python -m pytest $(call DURATIONS,-alone) -p no:cacheprovider \
 		-m "alone and (browser or kernel)" $(call tests-with,mark\.alone)
 
-test-training: install ## torch, Keras, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
+test-training: install ## torch, Keras and other large libraries in the sandbox
 	@sh .ci/training
 	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/judge/plain_files/test_copy_kinds.py \
 		tests/judge/plain_files/test_warm_parent.py tests/judge/plain_files/test_networks.py
 
-test-model-clients: install ## the newest releases of the libraries that call models, against a local server
+test-model-clients: install ## the newest libraries that call models
 	@sh .ci/model-clients
 	.venv-model-clients/bin/python -m pytest --timeout 600 $(addprefix tests/model_calls/test_,libraries.py bad_responses.py prices.py) \
 		tests/worker/test_model_settings.py
 
-test-frameworks: install ## tools under the newest agent frameworks, from environments of their own
+test-frameworks: install ## tools under the newest agent frameworks
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
 		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py
@@ -130,29 +135,21 @@ test-frameworks: install ## tools under the newest agent frameworks, from enviro
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)
 
-test-stalled: install ## the tests while event loops stand still at random turns; SEED=… for those of an earlier run, ARGS=… for pytest
+test-stalled: install ## the tests while event loops stall; SEED=… repeats a run
 	$(BIN)/python tests/stalls.py "$(SEED)" $(PYTEST) logical -m "not slow" $(ARGS)
 
-local-llm: install ## agents with a small real model: downloads it (270 MB) and runs their tests
+local-llm: install ## agents with a small real model, which it downloads (270 MB)
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
 
-lint: node-modules ## style, types, the arrows between the parts, and that the bundles are up to date
-	$(BIN)/ruff check
-	$(BIN)/ruff format --check
-	$(BIN)/mypy
-	$(BIN)/lint-imports --no-logo
-	$(NODE) extensions/tools/bundles.ts --check
-	$(NODE) extensions/tools/lint.ts
-
-bundles: node-modules ## after a change of hexdag_lab/views/static or of the messages: rebuild what is committed
+bundles: node-modules ## rebuild the committed front end, after changing its sources or messages
 	$(NODE) extensions/tools/bundles.ts
 	$(NODE) extensions/tools/extension.ts
 
 extension-check: node-modules
 	$(NODE) extensions/tools/extension.ts --check
 
-docs: install ## the documentation as a site, in build/docs; a broken link or an unknown name is an error
+docs: install ## the manual as a site, in build/docs
 	$(BIN)/python -m sphinx -q -W --keep-going -j auto -d build/doctrees -c docs . build/docs
 	@echo "the documentation: build/docs/index.html"
 
@@ -167,7 +164,7 @@ notebooks: install ## only the notebooks, whose cells are tests
 pythons: install ## only the tests on the other Pythons
 	@sh .ci/pythons $(PYTHONS)
 
-bench: install ## the published figures: overhead over Dask, the graph, import, drawing, proposals, votes, stores
+bench: install ## the published figures
 	@sh .ci/bench
 	$(BIN)/python -m tests.benchmarks.studies
 	$(BIN)/python -m tests.benchmarks.real_data

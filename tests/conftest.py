@@ -15,11 +15,16 @@ import pytest
 from hypothesis import settings
 from hypothesis.internal.conjecture import providers
 
+from hexdag_lab.core.base.guarded_parse import guard_cells
 from hexdag_lab.model_calls.recorder import recording
+from hexdag_lab.support.import_hooks import after_import
 from tests import servers
 from tests.depth import DEEP, examples
 
 pytest_plugins = ["tests.selection.plugin"]
+
+# A notebook loads IPython before this package, but tests load it later.
+after_import("IPython.core.compilerop", lambda module: guard_cells())
 
 settings.register_profile("suite", examples(100))
 settings.load_profile("suite")
@@ -36,7 +41,7 @@ STARTS = {
     "browser": "browser", "kernel": "kernel", "long_lived": "kernel", "notebooks": "kernel", "server_url": "server",
     "shell": "process", "start": "process",
 }  # fmt: skip
-#: each test in tests/released starts Python; `make test` runs these, and `make test-required` the rest
+#: each test in tests/released starts Python; these programs are in `make test`, and the others are slow
 RELEASED = Path(__file__).with_name("released")
 QUICK_RELEASED = {"c121443-first_run", "c121443-proposals", "76faa2cc-maps"}
 

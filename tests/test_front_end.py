@@ -1,6 +1,6 @@
 """The front end's checks find what they are for, and what it ships names the code of others.
 
-`make lint` and `make test-required` run the checks on the repository. These tests run them on a damaged copy.
+`make lint` and `make extension-check` run the checks on the repository. These tests run them on a damaged copy.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""What `make test` installs as root is in the README, and a variable switches it off. `apt-get` is a fake here."""
+"""What `make test-all` installs as root is in the README, and a variable switches it off. `apt-get` is a fake here."""
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -56,7 +57,7 @@ def test_root_gets_the_packages_that_the_readme_names(machine: Machine, variable
     assert machine.installed() == ["chromium", "redis-server", "etcd-server", "fonts-dejavu-core", "python3.11-venv"]
     readme = (ROOT / "README.md").read_text("utf-8")
     assert [name for name in machine.installed() if f"`{name.replace('3.11', '3.X')}`" not in readme] == []
-    assert f"{SWITCH}=1 make test" in readme
+    assert f"{SWITCH}=1 make test-all" in readme
 
 
 def test_with_the_variable_apt_is_not_called_and_the_tests_go_on(machine: Machine) -> None:
@@ -80,3 +81,12 @@ def test_only_one_script_calls_apt() -> None:
     scripts = [ROOT / "Makefile", *(ROOT / ".ci").iterdir()]
     calling = [path.name for path in scripts if "apt-get" in path.read_text("utf-8").replace("sudo apt-get", "")]
     assert calling == ["apt"]
+
+
+def test_make_test_runs_only_the_bootstrap_and_pytest() -> None:
+    command = ["make", "--dry-run", "--no-print-directory", "test"]
+    bootstrap, tests = subprocess.check_output(
+        command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True
+    ).splitlines()
+    assert bootstrap == "sh .ci/bootstrap"
+    assert tests.startswith(".venv/bin/python -m pytest ")

@@ -89,6 +89,12 @@ def test_without_a_budget_a_new_judge_reads_only_the_last_cases(lab, monkeypatch
         assert len(model.asked) == 3
 
 
+def test_a_terminal_tests_a_proposal(lab, capsys):
+    proposal = open_desk(lab).set_params("solve", {"most": 100}, by=ME)
+    assert main(["test", proposal.id, "--store", lab.address, "--by", ME]) == 0
+    assert "1 fixed: bad" in capsys.readouterr().out
+
+
 def test_a_terminal_opens_a_tested_case(lab, capsys):
     proposal = try_params(open_desk(lab), 0, most=100, otherwise="too much")
     command = ["test", proposal.id, "--store", lab.address, "--show"]

@@ -5,17 +5,21 @@ from __future__ import annotations
 import re
 import time
 from argparse import ArgumentTypeError
-from collections import defaultdict
+from collections import Counter
 from pathlib import Path
-from typing import get_args
+from typing import TYPE_CHECKING, get_args
 
 import pytest
 
-from tests.selection.changes import Changes, default_base, git
-from tests.selection.priority import GROUPS, draw, priorities
-from tests.selection.tiers import Tier, tier_of
+from tests.selection.changes import default_base, git
+from tests.selection.priority import GROUPS, Ranks, draw, priorities, rank_by_diff
+from tests.selection.tiers import Tier, may_hold, tier_of
+
+if TYPE_CHECKING:
+    from xdist.workermanage import WorkerController
 
 LEFT_OUT = "left out"
+LEFT_OUT_FILE = "build/left-out.txt"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -35,7 +39,7 @@ def parse_shard(text: str) -> tuple[int, int]:
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.option.time_limit is not None:
-        config.pluginmanager.register(TimeLimit(config.rootpath, config.option.time_limit, find_base(config)))
+        config.pluginmanager.register(TimeLimit(config))
 
 
 def find_base(config: pytest.Config) -> str:
@@ -49,11 +53,11 @@ def find_base(config: pytest.Config) -> str:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Each process would load the files that can have no cheap test."""
-    if config.option.tier != "cheap" or not collection_path.match("test_*.py"):
+    """To load all test files takes each process longer than some tiers' tests."""
+    if not config.option.tier or not collection_path.match("test_*.py"):
         return None
     file = collection_path.relative_to(config.rootpath).as_posix()
-    return None if tier_of(file, set()) == "cheap" else True
+    return None if may_hold(file, config.option.tier) else True
 
 
 @pytest.hookimpl(trylast=True)  # conftest.py adds marks
@@ -72,28 +76,41 @@ def is_selected(item: pytest.Item) -> bool:
             return False
     if options.tier:
         marks = {mark.name for mark in item.iter_markers()}
-        return tier_of(item.nodeid.partition("::")[0], marks) == options.tier
+        return tier_of(item.nodeid, marks) == options.tier
     return True
 
 
 class TimeLimit:
     """Runs the tests by priority, and leaves out those whose turn comes too late. A test that has started goes on."""
 
-    def __init__(self, root: Path, seconds: float, base: str) -> None:
-        self._root = root
-        self._seconds = seconds
-        self._base = base
+    def __init__(self, config: pytest.Config) -> None:
+        self._root = config.rootpath
+        self._seconds: float = config.option.time_limit
+        self._base = find_base(config)
+        # To read a large diff takes many seconds, so xdist's workers get the result.
+        self._is_worker = hasattr(config, "workerinput")
+        self._ranks: Ranks = config.workerinput["ranks"] if self._is_worker else rank_by_diff(self._root, self._base)
         self._deadline: float | None = None
-        self._ran = defaultdict[str, int](int)
-        self._left_out = defaultdict[str, int](int)
+        self._ran = Counter[str]()
+        self._left_out: dict[str, str] = {}  #: the group of each test
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node: WorkerController) -> None:
+        node.workerinput["ranks"] = self._ranks
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         seed = git(self._root, "rev-parse", "HEAD")
-        by_id = priorities((item.nodeid for item in items), Changes(self._root, self._base), seed)
+        by_id = priorities({item.nodeid: self._programs_of(item) for item in items}, self._ranks, seed)
         items.sort(key=lambda item: by_id[item.nodeid])
         for item in items:  # with xdist, only reports reach the process that prints
             item.user_properties.append(("group", GROUPS[by_id[item.nodeid].group]))
+
+    def _programs_of(self, item: pytest.Item) -> list[str]:
+        """Return the files among a test's parameters, such as a page of the manual."""
+        values = item.callspec.params.values() if hasattr(item, "callspec") else ()
+        files = [value for value in values if isinstance(value, Path) and value.is_relative_to(self._root)]
+        return [file.relative_to(self._root).as_posix() for file in files]
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         if self._deadline is None:
@@ -105,7 +122,7 @@ class TimeLimit:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         group = str(dict(report.user_properties).get("group"))
         if is_left_out(report):
-            self._left_out[group] += 1
+            self._left_out[report.nodeid] = group
         elif report.when == "call" and not report.skipped:
             self._ran[group] += 1
 
@@ -118,10 +135,27 @@ class TimeLimit:
             terminalreporter.line(f"Changes count since {self._base[:8]}.")
         else:
             terminalreporter.line("Nothing counts as changed, because the history is missing. Use a full clone.")
+        by_group = Counter(self._left_out.values())
         for group in GROUPS:
-            terminalreporter.line(f"{group}: {self._ran[group]} ran, {self._left_out[group]} left out")
-        if total := sum(self._left_out.values()):
-            terminalreporter.line(f"Left out for lack of time: {total}. `make test-all` runs them.")
+            terminalreporter.line(f"{group}: {self._ran[group]} ran, {by_group[group]} left out")
+        if self._left_out and not self._is_worker:
+            self._report_left_out(terminalreporter)
+
+    def _report_left_out(self, terminal: pytest.TerminalReporter) -> None:
+        file = self._root / LEFT_OUT_FILE
+        file.parent.mkdir(exist_ok=True)
+        with file.open("a", encoding="utf-8") as listing:  # `make test-changed` runs pytest twice
+            listing.writelines(f"{test}\n" for test in sorted(self._left_out))
+        terminal.line(f"Left out for lack of time: {len(self._left_out)}, listed in {LEFT_OUT_FILE}.")
+        for folder, count in sorted(Counter(map(top_folder, self._left_out)).items()):
+            terminal.line(f"{count:7} in {folder}")
+        terminal.line("`make test-all` runs them.")
+
+
+def top_folder(test: str) -> str:
+    """Return `tests/lab` for `tests/lab/pull/test_files.py::test_it`."""
+    folders = test.partition("::")[0].split("/")[:-1]
+    return "/".join(folders[:2])
 
 
 def is_left_out(report: pytest.TestReport) -> bool:

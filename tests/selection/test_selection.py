@@ -9,9 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.selection import tiers
-from tests.selection.changes import ALSO_TESTED_IN, Changes, default_base, git
-from tests.selection.priority import BATCH_SIZE, priorities
+from tests.selection.changes import Change, changes_since, default_base, git
+from tests.selection.imports import find_importers
+from tests.selection.priority import (
+    BATCH_SIZE,
+    FIRST,
+    OF_CHANGED_CODE,
+    OF_IMPORTERS,
+    OF_REWORDED,
+    priorities,
+    rank_by_diff,
+)
 
 ROOT = Path(__file__).parents[2]
 FILE = "tests/lab/test_it.py"
@@ -30,6 +38,13 @@ def test_table(case): assert case
 @pytest.mark.slow
 def test_fixture(value): assert 40
 """
+MODULE = """'''A module.'''
+import os
+def total(items):
+    '''Add them.'''
+    return sum(items)  # a comment
+"""
+PAGE = "Some words.\n```python\nprint(1)\n```\n"
 # In two pieces, or the Makefile would take this file for one with such tests.
 ALONE = "import pytest\n@pytest.mark." + "alone\ndef test_alone(): assert 50\n"
 
@@ -49,8 +64,11 @@ def commit(root):
 def project(tmp_path):
     """A repository whose first commit is released."""
     root = tmp_path / "project"
-    for folder in ("lab", "views", "worker"):
+    for folder in ("lab", "simulation", "views", "worker"):
         write(root, f"tests/{folder}/test_it.py", TESTS)
+    write(root, "hexdag_lab/worker/sums.py", MODULE)
+    write(root, "hexdag_lab/lab/totals.py", "from hexdag_lab.worker.sums import total\n")
+    write(root, "docs/page.md", PAGE)
     write(root, "tests/runtime/test_failover.py", ALONE)
     write(root, "pytest.ini", "[pytest]\naddopts = --import-mode=importlib -p xdist.plugin -p tests.selection.plugin")
     write(root, ".gitignore", "__pycache__\nbuild\n")
@@ -71,7 +89,7 @@ def run(root, *command, **variables):
 
 def make(root, *arguments):
     skipped = [f"--old-file={target}" for target in ("lint", "notebooks", "docs", "extension-check")]
-    settings = [f"BIN={Path(sys.executable).parent}", "PROCESSES=1", "MAKE=true", "ARGS=-rp"]
+    settings = [f"BIN={Path(sys.executable).parent}", "PROCESSES=1", "ARGS=-rp"]
     return run(root, "make", *skipped, *settings, *arguments)
 
 
@@ -81,33 +99,12 @@ def passed(done):
 
 
 @pytest.mark.parametrize(
-    ("file", "marks", "tier"),
-    [
-        ("tests/core/test_it.py", set(), "cheap"),
-        ("tests/core/test_it.py", {"dask"}, "required"),
-        ("tests/core/test_it.py", {"slow"}, "slow"),
-        ("tests/agents/test_it.py", set(), "required"),
-        ("tests/simulation/test_it.py", {"slow"}, "required"),
-        ("tests/simulation/test_it.py", {"alone"}, "slow"),
-        ("tests/released/test_released.py", {"process"}, "cheap"),
-        ("tests/released/test_released.py", {"process", "slow"}, "required"),
-    ],
-)
-def test_the_tier_follows_from_the_folder_and_the_marks(file, marks, tier):
-    assert tiers.tier_of(file, marks) == tier
-
-
-def test_the_rules_name_paths_that_exist():
-    paths = [*tiers.COSTLY_FOLDERS, *tiers.JOURNEYS, *tiers.REQUIRED_FOLDERS, *ALSO_TESTED_IN]
-    paths += [folder for folders in ALSO_TESTED_IN.values() for folder in folders]
-    assert [path for path in paths if not any(ROOT.glob(f"{path}*"))] == []
-
-
-@pytest.mark.parametrize(
     ("old", "new", "changed"),
     [
         ("assert 20", "assert 21", {"test_quick"}),
-        ("test_quick", "test_new", {"test_new"}),
+        ("test_quick", "test_renamed", set()),
+        ("def test_quick", "def test_new(): assert 60\ndef test_quick", {"test_new"}),
+        ("def helper():", "def helper():\n    'A docstring.'\n   ", set()),
         ("[1, 2]", "[1, 2, 3]", {"test_table"}),
         ("return 10", "return 11", {"test_fixture"}),
         ("import pytest", "import os, pytest  # a comment", set()),
@@ -117,20 +114,85 @@ def test_the_rules_name_paths_that_exist():
 def test_a_test_changes_with_its_code_its_cases_and_its_fixtures(project, path, old, new, changed):
     git(project, "mv", FILE, path)
     write(project, path, TESTS.replace(old, new))
-    assert {name for name in Changes(project, "HEAD").tests_in(path) if name.startswith("test_")} == changed
+    assert changes_since(project, "HEAD")[path].tests == changed
 
 
 def test_a_file_that_git_does_not_know_yet_has_changed(project):
     write(project, "tests/lab/test_new.py", "def test_new(): ...")
-    assert Changes(project, "HEAD").tests_in("tests/lab/test_new.py") == {"test_new"}
+    assert changes_since(project, "HEAD")["tests/lab/test_new.py"].tests == {"test_new"}
 
 
-def test_changed_lines_count_for_the_nearest_folder_of_tests(project):
-    write(project, "hexdag_lab/worker/maps/items.py", "a\nb\nc\n")
+@pytest.mark.parametrize(
+    ("path", "old", "new", "lines"),
+    [
+        ("hexdag_lab/worker/sums.py", "sum(items)", "sum(items, 1)", 2),
+        ("hexdag_lab/worker/sums.py", "import os", "from os import path\nif TYPE_CHECKING: import sys", 0),
+        ("hexdag_lab/worker/sums.py", "a comment", "another", 0),
+        ("hexdag_lab/worker/sums.py", "Add them", "Sum them", 0),
+        ("hexdag_lab/worker/sums.py", "sum(items)", "sum(\n        items,\n    )", 0),
+        ("hexdag_lab/worker/sums.py", "sum(items)", "sum(", 5),
+        ("docs/page.md", "Some", "Other", 0),
+        ("docs/page.md", "print(1)", "print(2)", 2),
+    ],
+)
+def test_only_lines_of_code_count(project, path, old, new, lines):
+    write(project, path, (project / path).read_text().replace(old, new))
+    assert changes_since(project, "HEAD") == {path: Change(lines)}
+
+
+def test_a_deleted_module_and_a_picture_are_changes(project):
+    (project / "hexdag_lab/worker/sums.py").unlink()
     write(project, "hexdag_lab/views/logo.png", "\0")
-    write(project, "tests/lab/conftest.py", "a\nb\n")
     commit(project)
-    assert Changes(project, "HEAD~").lines == {"tests/worker": 3, "tests/views": 1, "tests/browser": 1, "tests/lab": 2}
+    expected = {"hexdag_lab/worker/sums.py": Change(2), "hexdag_lab/views/logo.png": Change(1)}
+    assert changes_since(project, "HEAD~") == expected
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "from hexdag_lab.worker.sums import total",
+        "from hexdag_lab.worker import (\n    other,  # why\n    sums as them,\n)",
+        "from ..worker.sums import total",
+        "import hexdag_lab.worker.sums",
+        "import hexdag_lab as hx\nhx.total([])",
+    ],
+)
+def test_an_import_leads_to_the_file_that_defines_the_name(tmp_path, text):
+    write(tmp_path, "hexdag_lab/__init__.py", "from .worker import total")
+    write(tmp_path, "hexdag_lab/worker/__init__.py", "from .sums import total")
+    write(tmp_path, "hexdag_lab/worker/sums.py", MODULE)
+    write(tmp_path, "hexdag_lab/lab/user.py", text)
+    assert "hexdag_lab/lab/user.py" in find_importers(tmp_path)["hexdag_lab/worker/sums.py"]
+
+
+def groups(root):
+    return {key: group for key, (group, _) in rank_by_diff(root, "HEAD").items()}
+
+
+def test_a_change_concerns_its_tests_and_then_those_of_its_importers(project):
+    importers = ["tests/views/test_sums.py", "tests/released/0ld/programs/sums.py", "docs/sums.md"]
+    for file in importers:
+        write(project, file, "from hexdag_lab.worker.sums import total")
+    commit(project)
+    write(project, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
+    own = dict.fromkeys([*importers, "tests/worker/test_it.py"], OF_CHANGED_CODE)
+    assert groups(project) == {**own, FILE: OF_IMPORTERS}
+
+
+def test_a_move_ranks_below_a_change_of_code(project):
+    git(project, "mv", "hexdag_lab/worker/sums.py", "hexdag_lab/worker/moved.py")
+    write(project, "hexdag_lab/views/new.py", "LIMIT = 1")
+    assert groups(project) == {"tests/views/test_it.py": OF_CHANGED_CODE, "tests/worker/test_it.py": OF_REWORDED}
+
+
+def test_the_newest_releases_programs_and_a_changed_page_come_first(project):
+    programs = [f"tests/released/{git(project, 'rev-parse', name)[:8]}/programs/it.py" for name in ("HEAD~", "HEAD")]
+    for program in programs:
+        write(project, program, "")
+    commit(project)
+    write(project, "docs/page.md", PAGE.replace("1", "2"))
+    assert groups(project) == {programs[1]: FIRST, "docs/page.md": FIRST}
 
 
 def test_a_clone_counts_changes_since_the_latest_release_and_a_branch_since_its_start(project, tmp_path):
@@ -153,69 +215,107 @@ def test_a_shallow_clone_and_an_archive_have_no_base(project, tmp_path):
     assert default_base(tmp_path / "clone") == default_base(project) == ""
 
 
-def first(count, tests, changes, seed):
-    return sorted(tests, key=priorities(tests, changes, str(seed)).get)[:count]
+def first(count, tests, ranks, seed):
+    return sorted(tests, key=priorities(dict.fromkeys(tests, ()), ranks, str(seed)).get)[:count]
 
 
-def test_the_slices_of_many_commits_reach_every_test(tmp_path):
+def test_the_slices_of_many_commits_reach_every_test():
     tests = [f"{FILE}::test_table[{case}]" for case in range(100)]
-    assert {test for seed in range(100) for test in first(10, tests, Changes(tmp_path, ""), seed)} == set(tests)
+    assert {test for seed in range(100) for test in first(10, tests, {}, seed)} == set(tests)
 
 
-def test_the_folder_that_has_changed_most_gets_most_of_the_time(tmp_path):
-    changes = Changes(tmp_path, "")
-    changes.lines.update({"tests/lab": 1000, "tests/views": 10})
+def test_the_folder_that_has_changed_most_gets_most_of_the_time(project):
+    write(project, "hexdag_lab/lab/new.py", "LIMIT = 1\n" * 200)
+    write(project, "hexdag_lab/views/new.py", "LIMIT = 1\n" * 2)
     tests = [f"tests/{folder}/test_it.py::test_table[{case}]" for folder in ("views", "lab") for case in range(500)]
-    assert sum(test.startswith(FILE) for test in first(100, tests, changes, "seed")) >= 90
+    assert sum(test.startswith(FILE) for test in first(100, tests, rank_by_diff(project, "HEAD"), "seed")) >= 90
 
 
 def test_a_long_changed_table_leaves_time_for_another_changed_file(project):
     for file in (FILE, "tests/views/test_it.py"):
         write(project, file, TESTS.replace("[1, 2]", "range(500)"))
     tests = [*(f"{FILE}::test_table[{case}]" for case in range(500)), "tests/views/test_it.py::test_table[1]"]
-    assert tests[-1] in first(BATCH_SIZE + 1, tests, Changes(project, "HEAD"), "seed")
+    assert tests[-1] in first(BATCH_SIZE + 1, tests, rank_by_diff(project, "HEAD"), "seed")
 
 
-@pytest.mark.process
-def test_changed_tests_run_first_then_their_folders_then_the_others(project):
+@pytest.mark.slow
+def test_changed_tests_run_first_then_those_of_changed_code_then_of_its_importers_then_the_others(project):
     write(project, "tests/worker/test_it.py", TESTS.replace("assert 40", "assert 41"))
-    _, changed, *rest = passed(make(project, "test-slow"))
+    write(project, "hexdag_lab/worker/sums.py", MODULE.replace("sum(", "max("))
+    _, changed, *rest = passed(make(project, "test-changed"))
     assert changed == "tests/worker/test_it.py::test_fixture"
-    assert [test.startswith("tests/worker") for test in rest] == [True] * 2 + [False] * 6
+    assert [test.split("/")[1] for test in rest] == ["worker"] * 4 + ["lab"] * 5 + ["views"] * 3
 
 
-@pytest.mark.process
-def test_what_has_no_time_is_counted_as_left_out(project):
+@pytest.mark.slow
+def test_a_test_has_the_rank_of_the_page_that_it_runs(project):
+    pages = "[Path(name).absolute() for name in ('README.md', 'docs/page.md')]"
+    table = f"@pytest.mark.parametrize('page', {pages})\ndef test_page(page): ..."
+    write(project, "tests/docs/test_pages.py", f"import pytest\nfrom pathlib import Path\n{table}")
+    commit(project)
+    write(project, "docs/page.md", PAGE.replace("1", "2"))
+    ran = passed(make(project, "test-changed", "MINUTES=0", "BASE=HEAD"))
+    assert ran[1:] == ["tests/docs/test_pages.py::test_page[page1]"]
+
+
+@pytest.mark.slow
+def test_what_has_no_time_is_counted_and_listed_and_fails_nothing(project):
     write(project, FILE, TESTS.replace("assert 40", "assert 41"))
-    done = make(project, "test-slow", "MINUTES=0")
+    write(project, "build/left-out.txt", "of an earlier run\n")
+    done = make(project, "test-changed", "MINUTES=0")
     assert passed(done)[1:] == [f"{FILE}::test_fixture"]
-    assert re.findall(r"(\d+) ran, (\d+) left out", done.stdout)[-3:] == [("1", "0"), ("0", "2"), ("0", "6")]
-    assert "Left out for lack of time: 8." in done.stdout
+    by_group = re.findall(r"(\d+) ran, (\d+) left out", done.stdout)[-5:]
+    assert by_group == [("1", "0"), ("0", "4"), ("0", "0"), ("0", "0"), ("0", "8")]
+    assert re.findall(r"(\d+) in tests/(\w+)", done.stdout) == [("4", "lab"), ("3", "views"), ("5", "worker")]
+    listed = (project / "build/left-out.txt").read_text().splitlines()
+    assert len(listed) == 12
+    assert f"{FILE}::test_table[2]" in listed
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "commands", [("test", "test-required", "test-slow"), ("test-all SHARD=1/2", "test-all SHARD=2/2")], ids=" ".join
+    ("file", "text"),
+    [
+        (FILE, TESTS.replace("assert 40", "assert 0")),
+        (FILE, TESTS.replace("value(): return helper()", "value(): yield 1; assert 0")),
+        ("tests/worker/test_broken.py", "import gone"),
+    ],
+    ids=["a test", "a teardown", "an import"],
+)
+def test_the_time_limit_hides_no_failure(project, file, text):
+    write(project, file, text)
+    assert make(project, "test-changed", "MINUTES=0").returncode != 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "commands", [("test", "test-always", "test-changed"), ("test-all SHARD=1/2", "test-all SHARD=2/2")], ids=" ".join
 )
 def test_tiers_and_shards_run_each_test_once(project, commands):
     parts = [passed(make(project, *command.split(), "PROCESSES=2")) for command in commands]
     ran = [test for part in parts for test in part]
     assert all(parts)
-    assert len(ran) == len(set(ran)) == 3 * 5 + 1
+    assert len(ran) == len(set(ran)) == 4 * 5 + 1
+
+
+@pytest.mark.slow
+def test_make_test_loads_no_file_that_it_does_not_run(project):
+    write(project, "tests/worker/test_broken.py", "import gone")
+    assert passed(make(project, "test")) == [f"tests/views/test_it.py::test_{name}" for name in ("quick", "process")]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", [FILE, "tests/runtime/test_failover.py"])
 def test_a_failed_test_fails_the_target_and_the_others_still_run(project, file):
     write(project, file, re.sub("assert [45]0", "assert 0", (project / file).read_text()))
-    done = make(project, "test-slow")
+    done = make(project, "test-changed")
     assert done.returncode != 0
-    assert done.stdout.count("PASSED") == 9
+    assert done.stdout.count("PASSED") == 13
 
 
 @pytest.mark.process
 @pytest.mark.parametrize(
-    ("command", "error"), [("test-all SHARD=0/4", "is not a shard"), ("test-slow BASE=gone", "not in this clone's")]
+    ("command", "error"), [("test-all SHARD=0/4", "is not a shard"), ("test-changed BASE=gone", "not in this clone's")]
 )
 def test_a_wrong_shard_or_base_is_refused(project, command, error):
     done = make(project, *command.split())
@@ -223,10 +323,26 @@ def test_a_wrong_shard_or_base_is_refused(project, command, error):
     assert error in done.stderr
 
 
-@pytest.mark.parametrize(("minutes", "left"), [("", 33), ("60", 58), ("1", 3)])
-@pytest.mark.parametrize("first_stage", ["true", "false"])
-def test_ci_runs_every_stage_and_gives_the_slow_tests_the_rest_of_its_time(project, minutes, left, first_stage):
-    write(project, "Makefile", f"test:; @{first_stage}\ntest-required test-slow:; @echo ran $@ $(MINUTES) $(BASE)\n")
-    done = run(project, "bash", ".ci/run", CI_MINUTES=minutes, CI_BASE="main")
-    assert re.findall("ran (.*)", done.stdout) == ["test-required", f"test-slow {left} main"]
-    assert (done.returncode == 0) == (first_stage == "true")
+STAGES = ["test", "test-always", "lint", "extension-check", "docs", "test-changed"]
+
+
+def run_ci(root, failing="", **variables):
+    targets = " ".join(STAGES)
+    write(root, "Makefile", f".PHONY: {targets}\n{targets}:; @echo ran $@ $(MINUTES) $(BASE); [ $@ != '{failing}' ]\n")
+    return run(root, "bash", ".ci/run", **variables)
+
+
+@pytest.mark.parametrize("failing", ["", *STAGES])
+def test_ci_runs_every_stage_and_fails_if_one_does(project, failing):
+    done = run_ci(project, failing)
+    assert re.findall(r"ran (\S+)", done.stdout) == STAGES
+    assert done.returncode == (1 if failing else 0)
+
+
+@pytest.mark.parametrize(("minutes", "left"), [("", 28), ("60", 58), ("1", 5)])
+def test_ci_gives_the_rest_of_its_time_to_the_diff(project, minutes, left):
+    assert f"ran test-changed {left} main" in run_ci(project, CI_MINUTES=minutes, CI_BASE="main").stdout
+
+
+def test_the_help_begins_with_what_a_contributor_needs(project):
+    assert re.findall(r"(?m)^make (\S+)", make(project, "help").stdout) == ["demo", "test", "lint", "test-all"]
