@@ -7,8 +7,8 @@
 The last tier does not fit into a run of CI, so a green run does not show that every test passes. `make test-all` does.
 It goes by the diff, in this order (priority.py):
 
-1. New and changed tests, the manual's changed programs, and the programs of the newest release.
-   A test also changes with the cases, helpers and fixtures in its file.
+1. New and changed tests. A test also changes with the cases, helpers and fixtures in its file. With them run the
+   manual's changed programs, those of the newest release, and five other programs in rotation.
 2. Tests of changed code: those that import it, and those in its folder of tests.
 3. Tests of the modules that import changed code.
 4. Tests of files that have only moved, or changed in their imports, comments or docstrings.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, get_args
 import pytest
 
 from tests.selection.changes import default_base, git
-from tests.selection.priority import GROUPS, Ranks, draw, priorities, rank_by_diff
+from tests.selection.priority import GROUPS, Ranks, draw, draw_programs, priorities, rank_by_diff
 from tests.selection.tiers import Tier, may_hold, tier_of
 
 if TYPE_CHECKING:
@@ -101,7 +101,8 @@ class TimeLimit:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         seed = git(self._root, "rev-parse", "HEAD")
-        by_id = priorities({item.nodeid: self._programs_of(item) for item in items}, self._ranks, seed)
+        ranks = self._ranks | draw_programs(self._root, seed)
+        by_id = priorities({item.nodeid: self._programs_of(item) for item in items}, ranks, seed)
         items.sort(key=lambda item: by_id[item.nodeid])
         for item in items:  # with xdist, only reports reach the process that prints
             item.user_properties.append(("group", GROUPS[by_id[item.nodeid].group]))

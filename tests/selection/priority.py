@@ -12,7 +12,7 @@ from tests.selection.changes import Change, changes_since, newest_release
 from tests.selection.imports import find_importers
 
 GROUPS = (
-    "changed tests, and the newest release's programs",
+    "changed tests, and the programs that come first",
     "tests of changed code",
     "tests of what imports changed code",
     "tests of moved or reworded files",
@@ -44,6 +44,10 @@ ALSO_TESTED_IN = {
     "hexdag_lab/worker/queues/": ("tests/queues",),
     "hexdag_lab/worker/steps/": ("tests/tools",),
 }
+#: Whole programs, which tests get as parameters.
+PROGRAMS = ("tests/released/*/programs/*.py", "docs/*.md", "README.md")
+#: So many of them come first in each run. They import little directly, so a large diff would never leave them time.
+DRAWN_PROGRAMS = 5
 #: One generated or new file must not outweigh all other changes.
 MAX_LINES = 200
 #: Neighbours stay together, because they share fixtures such as a JupyterLab. Whole files would make a slice narrow.
@@ -79,6 +83,12 @@ def rank_by_diff(root: Path, base: str) -> Ranks:
     return ranks | dict.fromkeys(_first_tests(root, changes), (FIRST, 1.0))
 
 
+def draw_programs(root: Path, seed: str) -> Ranks:
+    """Return the ranks of the programs whose turn it is, whatever has changed."""
+    programs = sorted(_paths(root, *PROGRAMS), key=lambda path: draw(f"{seed} {path}"))
+    return dict.fromkeys(programs[:DRAWN_PROGRAMS], (FIRST, 1.0))
+
+
 def _first_tests(root: Path, changes: Mapping[str, Change]) -> list[str]:
     found = [f"{path}::{name}" for path, change in changes.items() for name in change.tests]
     found += [path for path, change in changes.items() if change.lines and path.endswith(".md")]
@@ -94,7 +104,7 @@ class _TestFinder:
         self._root = root
         self._by_folder = defaultdict[str, list[str]](list)
         self.importers = find_importers(root)
-        self.runnable = {*_paths(root, "tests/released/*/programs/*.py"), *_paths(root, "docs/*.md"), "README.md"}
+        self.runnable = set(_paths(root, *PROGRAMS))
         for file in _paths(root, "tests/**/test_*.py"):
             self._by_folder[file.rpartition("/")[0]].append(file)
             self.runnable.add(file)
@@ -117,8 +127,8 @@ class _TestFinder:
         return sorted({*found, str(nearest)})
 
 
-def _paths(root: Path, pattern: str) -> list[str]:
-    return sorted(file.relative_to(root).as_posix() for file in root.glob(pattern))
+def _paths(root: Path, *patterns: str) -> list[str]:
+    return sorted(file.relative_to(root).as_posix() for pattern in patterns for file in root.glob(pattern))
 
 
 def priorities(tests: Mapping[str, Collection[str]], ranks: Ranks, seed: str) -> dict[str, Priority]:

@@ -17,6 +17,7 @@ from tests.selection.priority import (
     OF_CHANGED_CODE,
     OF_IMPORTERS,
     OF_REWORDED,
+    draw_programs,
     priorities,
     rank_by_diff,
 )
@@ -224,6 +225,15 @@ def test_the_slices_of_many_commits_reach_every_test():
     assert {test for seed in range(100) for test in first(10, tests, {}, seed)} == set(tests)
 
 
+def test_each_commit_draws_a_few_programs_and_many_commits_draw_them_all(tmp_path):
+    programs = {"docs/page.md", *(f"tests/released/0ld/programs/{number}.py" for number in range(20))}
+    for program in programs:
+        write(tmp_path, program, "")
+    drawn = [draw_programs(tmp_path, str(seed)) for seed in range(50)]
+    assert set(map(len, drawn)) == {5}
+    assert set().union(*drawn) == programs
+
+
 def test_the_folder_that_has_changed_most_gets_most_of_the_time(project):
     write(project, "hexdag_lab/lab/new.py", "LIMIT = 1\n" * 200)
     write(project, "hexdag_lab/views/new.py", "LIMIT = 1\n" * 2)
@@ -249,11 +259,11 @@ def test_changed_tests_run_first_then_those_of_changed_code_then_of_its_importer
 
 @pytest.mark.slow
 def test_a_test_has_the_rank_of_the_page_that_it_runs(project):
-    pages = "[Path(name).absolute() for name in ('README.md', 'docs/page.md')]"
+    pages = "[Path(name).absolute() for name in ('old.md', 'new.md')]"
     table = f"@pytest.mark.parametrize('page', {pages})\ndef test_page(page): ..."
     write(project, "tests/docs/test_pages.py", f"import pytest\nfrom pathlib import Path\n{table}")
     commit(project)
-    write(project, "docs/page.md", PAGE.replace("1", "2"))
+    write(project, "new.md", PAGE)
     ran = passed(make(project, "test-changed", "MINUTES=0", "BASE=HEAD"))
     assert ran[1:] == ["tests/docs/test_pages.py::test_page[page1]"]
 
@@ -339,7 +349,7 @@ def test_ci_runs_every_stage_and_fails_if_one_does(project, failing):
     assert done.returncode == (1 if failing else 0)
 
 
-@pytest.mark.parametrize(("minutes", "left"), [("", 28), ("60", 58), ("1", 5)])
+@pytest.mark.parametrize(("minutes", "left"), [("", 27), ("60", 57), ("1", 5)])
 def test_ci_gives_the_rest_of_its_time_to_the_diff(project, minutes, left):
     assert f"ran test-changed {left} main" in run_ci(project, CI_MINUTES=minutes, CI_BASE="main").stdout
 

@@ -51,8 +51,6 @@ QUICK = (
     # Screens
     "tests/views/",
     "tests/views/test_terminal.py::test_the_wave_that_is_worked_on",
-    # The judge of files
-    "tests/judge/plain_files/test_small_study.py::test_a_pulled_script",
     # Released programs, the manual's links, and the repository itself
     "tests/docs/test_docs.py",
     "tests/pythons/",

@@ -1,4 +1,4 @@
-"""The one study of a file that `make test` runs."""
+"""The smallest whole study of a file."""
 
 import runpy
 
