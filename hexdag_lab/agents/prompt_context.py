@@ -349,7 +349,7 @@ def proposal_text(
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
-    outline = Outline(state, proposal)
+    outline = Outline(state, proposal, names_cases=False)
     lines = [
         *map(_alert_text, outline.alerts),
         f"Proposal {proposal.id} by {proposal.byline}, {proposal.kind}. The change, as the lab has computed it:",

@@ -30,7 +30,7 @@ class Notifiers:
             deliver = (lambda notice: door.deliver(linked(notice, link))) if link else door.deliver
             self._made[key] = Notifier(
                 self._states, deliver, door.host,
-                wanted=lambda notice: notice.body["type"] in kinds and person in (None, notice.body["person"]),
+                wanted=lambda notice: notice.is_among(kinds) and person in (None, notice.body["person"]),
             )  # fmt: skip
         return self._made[key]
 

@@ -85,8 +85,13 @@ def facts_of(code: Any, setup: Any, is_copied: Callable[[ObjectPart], bool], reb
 
 def marked_tools(code: Any) -> dict[str, Any]:
     """Return the tools that some code reaches, by name."""
-    values = (part.value for parts in walk_globals(code, _is_entered, MAX_PARTS) for part in parts)
-    return {str(cells_of(value).get("name")): value for value in values if tool_options(value) is not None}
+    return {str(cells_of(part.value).get("name")): part.value for part in marked_parts(code)}
+
+
+def marked_parts(code: Any) -> Iterator[ObjectPart]:
+    """Yield each place at which some code reaches a tool."""
+    for parts in walk_globals(code, _is_entered, MAX_PARTS):
+        yield from (part for part in parts if tool_options(part.value) is not None)
 
 
 def _with_source(fact: Fact) -> Fact:

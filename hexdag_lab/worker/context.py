@@ -34,6 +34,7 @@ from hexdag_lab.core.runs.question import Ask, Question, find_repeated
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.model_calls.recorder import current_recorder
 from hexdag_lab.pickling.ship import pack
+from hexdag_lab.pickling.tool_marks import with_tools
 from hexdag_lab.scores.metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 
 from .failures import MAX_MESSAGE
@@ -313,7 +314,7 @@ class RunContext:
                 data = pack(change.new)
                 digest = sha256(data).hexdigest()
                 self._say(CodeBlob(digest, data))
-                source = None if is_text(change.new) else source_of_node(change.new)
+                source = None if is_text(change.new) else with_tools(source_of_node(change.new), change.new)
                 change = NodeChange(change.old, change.new.shipped(digest, source))
             nodes[name] = change
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)

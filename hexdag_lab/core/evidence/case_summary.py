@@ -16,11 +16,13 @@ from hexdag_lab.core.runs.case_runs import CaseRun, ComparedCase
 from .case_rule import CaseStatus, CaseTally, is_right, judges_in, rule_on_cases, tally_case
 from .figures import HoldoutVerdict
 from .verdict_rule import Ruling
+from .vote_changes import VotedCall, describe_sums, voted_calls
 
 MIN_USES = 3  #: right cases that call a tool, so that its absence on the other side is hardly chance
 SUM_DIGITS = 6  #: further ones are the noise of adding floats
 
-ComparedKind = Literal["bad", "good", "test", "judge", "calls", "sum"]
+ComparedKind = Literal["bad", "good", "test", "judge", "calls", "sum", "votes"]
+_SHIFTS = {"loses": "losing a vote", "gains": "gaining a vote", "raises": "with an error of approve="}
 
 
 class ComparedRow(NamedTuple):
@@ -48,11 +50,15 @@ class CasesSummary:
     Attributes:
         earlier_looks: The earlier tests against this version. Each halves the risk of a false "better".
         is_outdated: Whether the queue's version or the proposal has changed since.
+        touched_tools: The tools whose `approve=` the proposal touches.
+        edited_actions: The actions whose code it edits. No test runs that code.
     """
 
     cases: tuple[ComparedCase, ...]
     earlier_looks: int = 0
     is_outdated: bool = False
+    touched_tools: tuple[str, ...] = ()
+    edited_actions: tuple[str, ...] = ()
 
     @cached_property
     def tallies(self) -> Mapping[str, CaseTally]:
@@ -127,6 +133,18 @@ class CasesSummary:
         return {key: of_case for key, of_case in changes.items() if of_case}
 
     @cached_property
+    def vote_changes(self) -> list[VotedCall]:
+        """The calls that lose a vote, then those on which `approve=` raises, then those that gain a vote."""
+        order = ("loses", "raises", "gains")
+        changed = (call for call in self._voted_calls if call.shift in order)
+        return sorted(changed, key=lambda call: (order.index(call.shift), call.tool, -sum(call.amounts.values())))
+
+    @property
+    def has_caveat(self) -> bool:
+        """Whether the proposal changes something that right cases do not vouch for: who votes, or how a tool acts."""
+        return bool(self.touched_tools or self.vote_changes or self.edited_actions)
+
+    @cached_property
     def unused_tools(self) -> list[str]:
         """The tools that right cases need now, and that the proposed version never calls.
 
@@ -181,6 +199,29 @@ class CasesSummary:
         total = len(self.cases)
         if self.running:
             return f"Testing: {total - len(self.running)} of {counted(total, 'case')} done."
+        return self.with_caveats(self._outcome)
+
+    def with_caveats(self, text: str) -> str:
+        """Return a headline with what it would otherwise hide.
+
+        :meta private:
+        """
+        shifts = Counter(call.shift for call in self.vote_changes)
+        if shifts["loses"]:
+            text = f"{counted(shifts['loses'], 'call')} would run without a vote. {text}"
+        elif shifts["raises"]:
+            text = f"approve= raises on {counted(shifts['raises'], 'call')}. {text}"
+        elif shifts["gains"]:
+            text = f"{counted(shifts['gains'], 'more call')} would need a vote. {text}"
+        elif self.touched_tools:
+            text = f"Touches the approve= of {listed(self.touched_tools)}. {text}"
+        if self.edited_actions:
+            text += f" The new code of {listed(self.edited_actions)} was not run: a test never runs an action."
+        return text
+
+    @property
+    def _outcome(self) -> str:
+        total = len(self.cases)
         if len(self.not_checked) == total:
             return "No case could be checked."
         text = f"Fixes {self._count(self.fixed) or 'no case'}, and breaks none."
@@ -217,7 +258,8 @@ class CasesSummary:
     def rows(self) -> list[ComparedRow]:
         """The rows of the card, except the prices."""
         others = [case for case in self.cases if not case.is_rated]
-        rows = [self._rated_row("bad"), self._rated_row("good")]
+        rows = [self._vote_row(tool) for tool in sorted({call.tool for call in self.vote_changes})]
+        rows += [self._rated_row("bad"), self._rated_row("good")]
         tests = {name for case in self.cases for run in case.current + case.proposed for name in run.tests}
         rows += [self._test_row(name, others or self.cases) for name in sorted(tests)]
         rows += self._call_rows(others or self.cases)
@@ -226,6 +268,10 @@ class CasesSummary:
     @cached_property
     def _paired(self) -> list[ComparedCase]:
         return [case for case in self.cases if _is_paired(case)]
+
+    @cached_property
+    def _voted_calls(self) -> list[VotedCall]:
+        return list(voted_calls(self.cases, self.touched_tools))
 
     @cached_property
     def _ruling(self) -> Ruling:
@@ -243,6 +289,23 @@ class CasesSummary:
         rated = len({case.key for case in self.cases if case.is_rated}.intersection(keys))
         counts = {"rated case": rated, "other case" if rated else "case": len(keys) - rated}
         return " and ".join(counted(count, noun) for noun, count in counts.items() if count)
+
+    def _vote_row(self, tool: str) -> ComparedRow:
+        calls = [call for call in self._voted_calls if call.tool == tool]
+        notes = []
+        for shift, words in _SHIFTS.items():
+            if shifted := [call for call in calls if call.shift == shift]:
+                notes.append(", ".join(filter(None, [f"{len(shifted):,} {words}", describe_sums(shifted)])))
+        return ComparedRow(
+            kind="votes",
+            name=tool,
+            label=f"calls of {tool} that need a vote",
+            current=sum(call.before for call in calls),
+            proposed=sum(call.after for call in calls),
+            keys=tuple(dict.fromkeys(call.key for call in calls)),
+            differing=tuple(dict.fromkeys(call.key for call in calls if call.shift != "keeps")),
+            note="; ".join(notes),
+        )
 
     def _rated_row(self, role: Literal["bad", "good"]) -> ComparedRow:
         cases = [case for case in self.cases if case.role == role and case.key not in self.to_read]

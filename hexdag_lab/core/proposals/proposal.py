@@ -33,6 +33,7 @@ from .steer import Steer
 from .subjects import BudgetIncrease, CallSubject, GraphChange, Steering, Subject
 from .subjects import kind_of as kind_of
 from .tool_call import ProposedCall
+from .tool_changes import ApprovalChange
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
 
@@ -311,6 +312,8 @@ class Proposal:
     call         a call of a tool, instead of a change of the graph
     shown_cases  the cases of a queue that its proposer could read; they stay out of its test's verdict
     tests_ended  how often agents were asked to vote again, because its test had ended
+    approval_changes  the tools whose `approve=` it touches;  edited_actions  those that act, and whose code it edits.
+                 Both are empty in the journals of releases that did not record them
     """
 
     id: str
@@ -361,6 +364,13 @@ class Proposal:
     call: ProposedCall | None = None
     shown_cases: tuple[str, ...] = ()
     tests_ended: int = 0
+    approval_changes: tuple[ApprovalChange, ...] = ()
+    edited_actions: tuple[str, ...] = ()
+
+    @property
+    def touches_approve(self) -> bool:
+        """Whether it changes a tool's `approve=`, or what that reads."""
+        return bool(self.approval_changes)
 
     @property
     def increase(self) -> str:

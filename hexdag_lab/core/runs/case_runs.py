@@ -18,6 +18,28 @@ named_fields(ActionCall)
 
 
 @record
+class CallVote:
+    """Whether a call of an action in a dry run would need a vote.
+
+    Attributes:
+        digest: Identifies the tool and its arguments.
+        amounts: Those arguments that look like amounts.
+        had_vote: Whether the equal call of the real case needed one. None if there was no such call, or if the queue's
+            rules have changed since.
+        was_overruled: Whether its voters have rejected or corrected that call.
+        error: The type of what `approve=` has raised.
+    """
+
+    tool: str
+    digest: str
+    needs_vote: bool = False
+    amounts: FrozenDict[float] = FrozenDict()
+    had_vote: bool | None = None
+    was_overruled: bool = False
+    error: str = ""
+
+
+@record
 class CaseRun:
     """One dry run of a case on one side.
 
@@ -34,6 +56,8 @@ class CaseRun:
         has_read_today: Whether it has made a lookup that the recording lacks.
         result_facts: A digest of all results that stays the same if their prose is reworded; empty if unknown.
         is_estimate: Whether `price` and `paid` are upper bounds.
+        failures: The reasons of the tests that it fails, if they give one.
+        votes: One for each call of an action, also if that was rejected.
     """
 
     outcome: Literal["done", "failed", "not_checked"] = "done"
@@ -48,6 +72,8 @@ class CaseRun:
     has_read_today: bool = False
     result_facts: str = ""
     is_estimate: bool = False
+    failures: FrozenDict[str] = FrozenDict()
+    votes: tuple[CallVote, ...] = ()
 
 
 @record

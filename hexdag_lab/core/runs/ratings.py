@@ -75,7 +75,7 @@ class CheckColumn(NamedTuple):
 
     Attributes:
         marks: One byte for each case, by its number, because a queue keeps them all in memory.
-        reasons: Why cases are not checked, by their numbers as text.
+        reasons: Why cases fail or are not checked, by their numbers as text.
         done_before: How many cases were done when the test was added.
     """
 

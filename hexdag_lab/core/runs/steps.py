@@ -98,6 +98,7 @@ class StepIntent:
         editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
         may_take_note: Whether the tool's result can tell a model of a correction.
         correction: What an approver has changed. The lab adds it; `key`, `digest` and `arguments` stay as proposed.
+        approve_error: In a dry run, the type of what its tool's `approve=` has raised.
     """
 
     id: str
@@ -134,6 +135,7 @@ class StepIntent:
     has_edited: bool = False
     may_take_note: bool = False
     correction: Correction | None = None
+    approve_error: str = ""
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)

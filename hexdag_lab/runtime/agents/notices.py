@@ -3,19 +3,23 @@ time."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from enum import StrEnum
+from itertools import takewhile
 from math import inf
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from hexdag_lab.core.base.canon import hash_of
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
+from hexdag_lab.core.machine.explain.approvals import describe_change
 from hexdag_lab.core.machine.explain.dry_runs import marked, status_text
 from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
 from hexdag_lab.core.machine.explain.title import change_without_reasons
+from hexdag_lab.core.machine.proposals.tool_voters import people_who_decide_calls
 from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.troubles import failed_shared_nodes, load_failures
@@ -37,10 +41,11 @@ from hexdag_lab.core.votes.policy import Electorate
 WORDS = 500  #: characters of the proposer's reason that go along
 MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are told
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
+APPROVALS = "approvals"  #: the kind of a warning that a change touches `approve=`
 
 
 class NoticeKind(StrEnum):
-    """Which notice it is: the first, the one before the deadline, how a run rests, or a warning about a study."""
+    """Which notice it is: the first, the one before the deadline, how a run rests, or a warning."""
 
     NEEDED = "needed"
     REMINDER = "reminder"
@@ -72,6 +77,10 @@ class Notice(NamedTuple):
     topic: str = ""
     covers: frozenset[str] = frozenset()
 
+    def is_among(self, kinds: Collection[str]) -> bool:
+        """Whoever hears of the calls that need them also hears of a change that may take those away."""
+        return self.body["type"] in kinds or (self.body.get("kind") == APPROVALS and NoticeKind.NEEDED in kinds)
+
 
 def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]:
     """All notices for the people of a run at a time, in unix seconds, including earlier ones.
@@ -86,6 +95,7 @@ def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
     if state.study is not None:
         yield from _study_notices(state, state.study, since)
         return
+    yield from _approval_notices(state, now, since)
     if state.resting:
         if state.at >= since:
             yield _at_rest(state)
@@ -125,6 +135,46 @@ def _decisions(state: RunState, now: float) -> Iterator[Notice]:
                 yield _question(NoticeKind.NEEDED, state, question, seat)
                 if question.due is not None and now >= remind_at(seat, question.at, question.due):
                     yield _question(NoticeKind.REMINDER, state, question, seat)
+
+
+def _approval_notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
+    """Tell those who decide a tool's calls of a change to its `approve=`, even if it was applied at once."""
+    if state.dry_run:
+        return
+    versions = takewhile(lambda version: version.at >= since, reversed(state.versions))
+    applied = (state.proposals[version.proposal] for version in versions if version.proposal in state.proposals)
+    for proposal in (*state.open_proposals(), *applied):
+        if not proposal.touches_approve or proposal.electorate is None:
+            continue
+        nodes = {node for change in proposal.approval_changes for node in change.nodes}
+        people = {person for node in nodes for person in people_who_decide_calls(state, node)}
+        people -= {proposal.by, *proposal.cast()}
+        if proposal.state is ProposalState.OPEN:  # the notice that asks for their vote says it
+            people -= {seat.id for seat in needed(state, proposal, proposal.electorate, now)}
+        yield from (_approval_notice(state, proposal, person) for person in sorted(people))
+
+
+def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice:
+    id_ = f"{proposal.id}/{person}/{APPROVALS}"
+    tools = listed([change.tool for change in proposal.approval_changes], most=MOST_NAMES)
+    verb = "has changed" if proposal.state is ProposalState.APPLIED else "would change"
+    body = {
+        "schema": 1,
+        "id": id_,
+        "type": NoticeKind.WARNING.value,
+        "person": person,
+        "run": state.run,
+        "proposal": proposal.id,
+        "kind": APPROVALS,
+        "summary": f"{proposal.id} by {proposal.proposer} {verb} which calls of {tools} need your vote",
+        "by": proposal.proposer,
+        "reason": " ".join(_approval_lines(proposal)),
+    }
+    return Notice(id_, body)
+
+
+def _approval_lines(proposal: Proposal) -> list[str]:
+    return [describe_change(change) for change in proposal.approval_changes[:MOST_NAMES]]
 
 
 def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
@@ -218,6 +268,8 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "deadline": due,
         "otherwise": seat.otherwise and seat.otherwise.value,
     }
+    if proposal.touches_approve:
+        body[APPROVALS] = _approval_lines(proposal)
     if proposal.opens is not None:
         body["study"] = list(proposal.opens.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:
@@ -292,7 +344,7 @@ def _of_study(
 def linked(notice: Notice, address: str) -> Notice:
     """A notice with a link to its subject. `address`: that of a dashboard. Opening the link decides nothing."""
     parts = urlsplit(address)
-    page = "Proposals" if notice.body["type"] in DECISIONS else "Run"
+    page = "Proposals" if notice.is_among(DECISIONS) else "Run"
     if notice.topic:
         page = "Decide"
     where = {"run": notice.body["run"], "page": page, "for": notice.body["person"]}
@@ -322,7 +374,7 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     action = body.get("title" if "evidence" in body else "action", about)
     who = f"item {body['item']} of {body['by']}" if "item" in body else body["by"]
-    lines = [f"{who} {what}: {action}", f"“{body['reason']}”" if body.get("reason") else ""]
+    lines = [f"{who} {what}: {action}", *body.get(APPROVALS, ()), f"“{body['reason']}”" if body.get("reason") else ""]
     if body.get("count", 1) > 1:
         lines.append(f"{body['count']:,} {'questions' if body['kind'] == 'question' else 'calls'} like this wait")
     lines += body.get("study", ())

@@ -46,7 +46,7 @@ class Notifier:
 
     def __init__(
         self, states: Callable[[], Iterable[RunState]], deliver: Callable[[Notice], None], name: str,
-        pace: float = PACE, wanted: Callable[[Notice], bool] = lambda notice: notice.body["type"] in DECISIONS,
+        pace: float = PACE, wanted: Callable[[Notice], bool] = lambda notice: notice.is_among(DECISIONS),
     ) -> None:  # fmt: skip
         self._states, self._deliver, self._name, self._pace = states, deliver, name, pace
         self._wanted, self._since = wanted, time.time()

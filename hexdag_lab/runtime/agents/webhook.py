@@ -41,6 +41,8 @@ class Webhook:
 
     - `id` stays the same when the notice is sent again, even after a crash.
     - `type` is "needed" or "reminder". With `about=`, it can also be "failed", "rests" or "warning".
+      A warning with the `kind` "approvals" also comes without that: a change touches the `approve=` of calls that
+      `person` decides. If they are needed for that change, `approvals` says so instead.
     - `person`, `proposal` and `summary` say who is needed, and for what. A question has `question` and `options`
       instead of `proposal`.
     - `count` says how many calls of one tool, or questions of a map's items, wait. The other fields are those of the

@@ -44,6 +44,7 @@ from hexdag_lab.pickling.ship import (
     traits_of,
     unpack,
 )
+from hexdag_lab.pickling.tool_marks import with_tools
 from hexdag_lab.ports import Blobs
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.serialization import stored
@@ -108,7 +109,7 @@ class Shipping:
         spec, data = _packed(spec)
         reference, key = self._put(data), _content(spec)
         checked.add(reference)
-        source = None if is_text(spec) else source_of_node(spec)  # text comes with its source
+        source = None if is_text(spec) else with_tools(source_of_node(spec), spec)  # text comes with its source
         if key:
             with self._lock:  # keeps the functions alive, so that their ids are not reused
                 self._known[key] = (_functions(spec), reference, source)

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.case_tests.jobs import proposed_state
 from hexdag_lab.core.machine.case_tests.playback import UNREADABLE
@@ -11,7 +14,9 @@ from hexdag_lab.core.machine.case_tests.state import PastCase
 from hexdag_lab.core.machine.queues.archive import WholeCase
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.tool_changes import tool_changes
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.core.runs.inputs import differing
 from hexdag_lab.runtime.artifacts.pins import blobs_of, codes_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.past_cases import whole_case
@@ -52,7 +57,15 @@ def _recording_of(state: RunState, case: PastCase, dag: Dag, shipping: Shipping)
         tests=tuple((test.name, shipping.key.code_digest(test.code), shipping.code(test.code)) for test in tests),
         declared=FrozenDict({name: spec.cost for name, spec in dag.nodes.items()}),
         max_price=None if state.budget is None else state.budget.item,
+        has_same_rules=_has_same_rules(state, past.row.version),
     )
+
+
+def _has_same_rules(state: RunState, version: int) -> bool:
+    """Whether no `approve=` has changed since a version."""
+    then = state.versions[version - 1]
+    change = replace(Changeset.between(then.dag, state.dag), inputs=differing(then.inputs, state.inputs))
+    return not tool_changes(then.dag, then.inputs, change).approvals
 
 
 def _check_values(case: WholeCase, shipping: Shipping) -> None:

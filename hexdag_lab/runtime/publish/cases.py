@@ -145,7 +145,7 @@ class Case:
 
     @property
     def checks(self) -> dict[str, CaseCheck]:
-        """Its `tests` in full: each has `passed`, `is_judge`, and `why` it is not checked."""
+        """Its `tests` in full: each has `passed`, `is_judge`, and `why` it has failed or is not checked."""
         columns = queue_of(self._run).tests
         return {column.test.name: check for column in columns if (check := column.check_of(self._row.number))}
 

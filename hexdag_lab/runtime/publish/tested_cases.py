@@ -29,7 +29,9 @@ class CasesResult(CasesSummary):
 
     @classmethod
     def of(cls, summary: CasesSummary) -> CasesResult:
-        return cls(summary.cases, summary.earlier_looks, summary.is_outdated)
+        return cls(
+            summary.cases, summary.earlier_looks, summary.is_outdated, summary.touched_tools, summary.edited_actions
+        )
 
     def changed_actions(self) -> Any:
         """Return a DataFrame of how the actions of the two sides' first runs differ."""

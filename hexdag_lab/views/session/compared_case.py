@@ -86,11 +86,13 @@ def _finding(summary: CasesSummary, key: str) -> str:
         return f"Not checked: {tally.why}"
     if tally.status == "running":
         return "It is still being tested."
+    case = next(case for case in summary.cases if case.key == key)
+    failures = "".join(f" As proposed, {test} says: {why}" for test, why in case.proposed[0].failures.items())
     if tally.status != "same":
-        return f"{tally.status.capitalize()}: {tally.text}."
+        return f"{tally.status.capitalize()}: {tally.text}.{failures}"
     if key in summary.to_read:
         return "Its rating does not say what is right, so only you can judge it."
-    return "Neither fixed nor broken." if all(tally.proposed) else "Wrong on both sides."
+    return "Neither fixed nor broken." if all(tally.proposed) else f"Wrong on both sides.{failures}"
 
 
 def _describe_rating(rating: Rating | None) -> str:

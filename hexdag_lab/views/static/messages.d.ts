@@ -1303,13 +1303,15 @@ export interface CardData {
 /**
  * A headline with its details, as plain text.
  *
- * Code and tests go by `kind`, such as "approvals", and never by the wording.
+ * Code and tests go by `kind`, such as "approvals", and never by the wording. `cases` has further details that
+ * name a queue's cases. The outline puts them first among the `details` for people; agents do not get them.
  */
 export interface Alert {
   kind: string;
   tone: "warn" | "bad";
   headline: string;
   details: string[];
+  cases?: string[];
 }
 /**
  * How a proposal touches the run's objective.

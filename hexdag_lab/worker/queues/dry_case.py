@@ -46,6 +46,7 @@ class CaseRecording(NamedTuple):
         tests: The name, the digest and the code of each of the queue's tests.
         declared: The `cost=` of each stage.
         max_price: The queue's budget for one case.
+        has_same_rules: Whether no `approve=` has changed between its version and the current one.
         why_not: Why it cannot run.
     """
 
@@ -59,6 +60,7 @@ class CaseRecording(NamedTuple):
     declared: FrozenDict[Fraction] = FrozenDict()
     max_price: Fraction | None = None
     why_not: str = ""
+    has_same_rules: bool = False
 
     @classmethod
     def missing(cls, key: str, why_not: str) -> CaseRecording:
@@ -113,6 +115,7 @@ class DryCase:
             stored_run = StoredRun(CaseRun("not_checked", f"it could not be graded: {failure_of(error)}"))
         run = replace(stored_run.run, price=self._price(), paid=case.row.cost, has_read_today=playback.has_read_today)
         run = replace(run, is_estimate=any(call.receipt.is_estimate for call in playback.calls))
+        run = replace(run, votes=playback.votes(has_same_rules=self._recording.has_same_rules))
         planned = self._recording.planned
         return replace(stored_run, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
 
@@ -172,4 +175,6 @@ def _store(case: WholeCase, run: CaseRun, link: LabLink) -> StoredRun:
 def _cut(run: CaseRun) -> CaseRun:
     if len(dumps(run.actions)) > MAX_ACTION_BYTES:
         run = replace(run, actions=tuple(call._replace(arguments={}, is_whole=False) for call in run.actions))
+    if len(dumps(run.votes)) > MAX_ACTION_BYTES:  # the real calls then stand in for those of the other side
+        run = replace(run, votes=tuple(vote for vote in run.votes if vote.needs_vote or vote.had_vote is not False))
     return replace(run, why=shortened(run.why, MAX_REASON))

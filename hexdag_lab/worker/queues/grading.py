@@ -29,6 +29,7 @@ from hexdag_lab.worker.steps.arguments import digest_of
 from hexdag_lab.worker.steps.dry_guards import install_guards
 from hexdag_lab.worker.steps.scope import AttemptSteps, StepScope
 
+from .answers import read_answer
 from .expectations import check_rating, why_idle, why_renamed
 from .finished import FinishedCase, ReadValue
 
@@ -73,12 +74,15 @@ def grade(
     checks = {name: run_test(name, test, run, context) for name, test in tests.items()}
     if doubt:
         checks |= {name: replace(check, passed=None, why=doubt) for name, check in checks.items() if check.passed}
-    reasons = (f"{name}: {check.why}" for name, check in checks.items() if check.why)
+    failures = {name: check.why for name, check in checks.items() if check.passed is False and check.why}
+    errors = {name: check.why for name, check in checks.items() if check.passed is None and check.why}
+    reasons = (f"{name}: {why}" for name, why in (errors | failures).items())
     return CaseRun(
         outcome="not_checked" if rated is not None and rated.passed is None else "done",
         why=rated.why if rated is not None and rated.why else next(reasons, ""),
         meets_rating=None if rated is None else rated.passed,
         tests=FrozenDict({name: check.passed for name, check in checks.items()}),
+        failures=FrozenDict(failures),
         judges=tuple(name for name, check in checks.items() if check.is_judge),
         actions=tuple(call.for_diff() for call in run.actions),
         results=FrozenDict({stage: digest_of(result) for stage, result in results.items()}),
@@ -120,7 +124,9 @@ class _TestThread(threading.Thread):
         scope = StepScope(steps, calls.scope)
         try:
             with scope.entered():
-                check = CaseCheck(self.call.run(self._answer))
+                check = self.call.run(self._answer)
+            if is_private:  # its reason may quote the case
+                check = CaseCheck(check.passed)
         except BaseException as error:  # the user's code, which may even exit
             check = CaseCheck(None, type(error).__name__ if is_private else _describe(error) + self._skipped_note())
         # A test that has caught a refusal has gone on with a wrong value.
@@ -136,11 +142,8 @@ class _TestThread(threading.Thread):
                 return f" ({name} has skipped this case; let the test handle None)"
         return ""
 
-    def _answer(self, running: RunningCall) -> bool:
-        answer = running.result(self._test(**_arguments(self._test, self._case, self._grading.read)))
-        if answer is None or inspect.isgenerator(answer):
-            raise SchemaError("the test has returned no truth value; let it return True or False")
-        return bool(answer)
+    def _answer(self, running: RunningCall) -> CaseCheck:
+        return read_answer(running.result(self._test(**_arguments(self._test, self._case, self._grading.read))))
 
     def _report(self, report: CallReport) -> Grants | None:
         grants: Grants | None = Grants()

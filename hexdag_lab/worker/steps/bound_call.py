@@ -123,6 +123,7 @@ class BoundCall:
         if args and isinstance(args[0], ServerTool):
             name, self.schemas = args[0].name, args[0].schemas
         self.name, self.options = name, options
+        self.approve_error = ""  # the type of what `approve=` has raised, after `needs_vote`
         self.add_text: AddText | None = vars(function).get(ADD_TEXT) if isinstance(function, FunctionType) else None
         self.run = partial(function, *args, **kwargs)
         self._given = args, kwargs
@@ -244,7 +245,8 @@ class BoundCall:
                 warn(f"{self.name} runs without a vote, because its approve= has returned None. {fix}")
             return bool(verdict)
         except Exception as error:  # the user's function, on arguments that a model has made up
-            log(f"{self.name} needs a vote, because its approve= has raised {type(error).__name__}")
+            self.approve_error = type(error).__name__
+            log(f"{self.name} needs a vote, because its approve= has raised {self.approve_error}")
             return True
 
     def dry_run(self) -> Any:

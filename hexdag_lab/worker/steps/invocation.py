@@ -182,6 +182,7 @@ class Invocation:
             fixed_code=self._code().fixed_digest,
             **self._case(),
             needs_vote=needs_vote,
+            approve_error=self._call.approve_error if self._kind() == "planned" else "",
             is_idempotent=self._call.options.idempotent,
             is_unreadable=is_unreadable,
             gone_items=self._attempt.gone_items if self._is_action else (),

@@ -10,7 +10,8 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.queues.archive import WholeCase
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry
-from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
+from hexdag_lab.core.runs.action_diff import ActionCall, amounts_in, is_same_but_for_prose
+from hexdag_lab.core.runs.case_runs import CallVote
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Question, same_question
@@ -71,6 +72,14 @@ class Playback:
         row = row._replace(steps=tuple(self.steps), calls=tuple(call.receipt.id for call in self.calls), cost=cost)
         row = row._replace(estimated=sum(call.receipt.has_estimated_cost for call in self.calls))
         return WholeCase(row, tuple(self.steps.values()), tuple(self.calls), FrozenDict(), scopes)
+
+    def votes(self, *, has_same_rules: bool) -> tuple[CallVote, ...]:
+        """Return which of its actions would need a vote. `has_same_rules`: the case ran under today's `approve=`."""
+        # A stage that tries again repeats its calls.
+        planned = {(step.node, step.intent.key): step.intent for step in self.steps.values()}
+        real = {step.intent.digest: step for step in reversed(self._recorded)}
+        intents = (intent for intent in planned.values() if intent.kind == "planned")
+        return tuple(_vote_on(intent, real.get(intent.digest), has_same_rules) for intent in intents)
 
     # -- model calls
 
@@ -178,7 +187,28 @@ class Playback:
 def _action_for(intent: StepIntent, steps: list[StepEntry]) -> StepEntry | None:
     calls = [step for step in steps if step.intent.name == intent.name and _has_outcome(step)]
     calls.sort(key=lambda step: step.intent.digest != intent.digest)
-    return next((step for step in calls if _is_same_call(intent, step) or _has_arguments(intent, step.arguments)), None)
+    found = next(
+        (step for step in calls if _is_same_call(intent, step) or _has_arguments(intent, step.arguments)), None
+    )
+    if found is None or intent.needs_vote or not found.intent.needs_vote:
+        return found
+    # Without its vote, nobody would stop or correct the call.
+    return None if _was_overruled(found) and _is_same_call(intent, found) else found
+
+
+def _was_overruled(step: StepEntry) -> bool:
+    return step.state == "rejected" or step.intent.correction is not None
+
+
+def _vote_on(intent: StepIntent, real: StepEntry | None, has_same_rules: bool) -> CallVote:
+    text = intent.arguments or (real.intent.arguments if real else "")
+    arguments = json.loads(text) if text and not intent.is_private else {}
+    amounts = amounts_in([ActionCall(intent.name, arguments, intent.digest)], intent.name)
+    vote = CallVote(intent.name, intent.digest, intent.needs_vote, FrozenDict(amounts), error=intent.approve_error)
+    if real is None:
+        return vote
+    had_vote = real.intent.needs_vote if has_same_rules else None
+    return replace(vote, had_vote=had_vote, was_overruled=_was_overruled(real))
 
 
 def _is_same_call(intent: StepIntent, recorded: StepEntry) -> bool:

@@ -22,7 +22,9 @@ def summary_of(state: RunState, proposal: str) -> CasesSummary | None:
     if (test := test_of(state, proposal)) is None:
         return None
     cases = tuple(case.to_comparison(test.why) for case in test.cases.values())
-    return CasesSummary(cases, test.earlier_looks, bool(why_outdated(state, test)))
+    change = state.proposals[proposal]
+    touched = tuple(each.tool for each in change.approval_changes)
+    return CasesSummary(cases, test.earlier_looks, bool(why_outdated(state, test)), touched, change.edited_actions)
 
 
 def why_outdated(state: RunState, test: PastCaseTest) -> str:

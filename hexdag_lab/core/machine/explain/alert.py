@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Literal
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
@@ -11,9 +11,11 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 class Alert(TypedDict):
     """A headline with its details, as plain text.
 
-    Code and tests go by `kind`, such as "approvals", and never by the wording."""
+    Code and tests go by `kind`, such as "approvals", and never by the wording. `cases` has further details that
+    name a queue's cases. The outline puts them first among the `details` for people; agents do not get them."""
 
     kind: str
     tone: Literal["warn", "bad"]
     headline: str
     details: Sequence[str]
+    cases: NotRequired[Sequence[str]]

@@ -97,7 +97,8 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     )
     is_judged = summary.fixed or any(row.kind in ("bad", "good", "test") for row in summary.rows)
     if not is_judged and not summary.objection:  # "breaks none" would read as a pass
-        report["headline"] = "It runs, but no rating or test says what is right. Read the cases."
+        unjudged = "It runs, but no rating or test says what is right. Read the cases."
+        report["headline"] = safe_line(summary.with_caveats(unjudged))
         report["tone"] = "warn"
     if summary.is_outdated:
         report["status"] = "outdated"
@@ -117,7 +118,7 @@ def _tone_of(summary: CasesSummary) -> CaseTone:
         return "bad"
     if summary.running:
         return ""
-    if summary.objection:
+    if summary.objection or summary.has_caveat:
         return "warn"
     return "ok" if summary.fixed or summary.verdict == "better" else ""
 
@@ -133,7 +134,7 @@ def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
             "current": f"{row.current:,.15g}" if is_checked else "?",
             "proposed": f"{row.proposed:,.15g}" if is_checked else "?",
             "tone": _row_tone(summary, row),
-            "note": row.note,
+            "note": safe_line(row.note),
             "keys": list(dict.fromkeys([*differing, *row.keys])),
             "differing": differing,
         }
@@ -154,12 +155,14 @@ def _is_only_reworded(summary: CasesSummary, tool: str, key: str) -> bool:
 
 
 def _row_tone(summary: CasesSummary, row: ComparedRow) -> CaseTone:
+    if row.kind == "votes":
+        return "warn"
     if row.kind in ("calls", "sum", "judge"):
         return ""
     if set(row.differing).intersection(summary.broken):
         return "bad"
     is_gain = row.proposed > row.current and set(row.differing) <= set(summary.fixed)
-    return "ok" if is_gain and not row.note and not summary.objection else ""
+    return "ok" if is_gain and not (row.note or summary.objection or summary.has_caveat) else ""
 
 
 def _price(price: Fraction | None, *, is_estimate: bool) -> str:
@@ -175,7 +178,9 @@ def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
     def group(keys: Sequence[str], text: str, tone: CaseTone = "", why: str = "") -> CaseGroup:
         return {"text": f"{len(keys):,} {text}", "tone": tone, "keys": keys, "why": why}
 
-    yield group(summary.broken, "broken", "bad")
+    yield group(summary.broken, "broken", "bad", _why_broken(summary))
+    losing = dict.fromkeys(call.key for call in summary.vote_changes if call.shift == "loses")
+    yield group(list(losing), "with a call that loses its vote", "warn")
     by_reason: dict[str, list[str]] = defaultdict(list)
     for key in summary.not_checked:
         why = shortened(safe_line(summary.tallies[key].why), MAX_REASON)
@@ -191,6 +196,17 @@ def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
     yield group(summary.other_results, "with other results")
     yield group(summary.reworded_results, "with reworded results")
     yield group(summary.read_today, "with a lookup of today's data")
+
+
+def _why_broken(summary: CasesSummary) -> str:
+    """Return the reasons of the tests that only the proposed side fails."""
+    broken = set(summary.broken)
+    reasons = []
+    for case in summary.cases:
+        if case.key in broken:
+            failures = case.proposed[0].failures
+            reasons += [f"{test}: {why}" for test, why in failures.items() if case.current[0].tests.get(test)]
+    return safe_line(first_few(dict.fromkeys(reasons), MAX_REASONS, "; "))
 
 
 def group_line(group: CaseGroup) -> str:

@@ -18,13 +18,14 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.studies.terms import StudyTerms
 
 from .alert import Alert
+from .approvals import approval_alert
 from .case_report import CaseReport, case_report
 from .checklist import reason_of
 from .review import ObjectiveNote, objective_note
 from .standing import rival_notes, standing, thread_lines
 
 #: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
-ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = ()
+ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (approval_alert,)
 
 
 @dataclass(frozen=True)
@@ -36,12 +37,18 @@ class Outline:
     state: RunState
     proposal: Proposal
     viewer: str = ""
+    names_cases: bool = True  # even the key of a case is data, which not every agent may read
 
     @cached_property
     def alerts(self) -> tuple[Alert, ...]:
         """What a voter must not miss. Every card begins with these."""
         found = (rule(self.state, self.proposal) for rule in ALERTS)
-        return tuple(alert for alert in found if alert is not None)
+        alerts = tuple(alert for alert in found if alert is not None)
+        for alert in alerts:
+            cases = alert.pop("cases", ())
+            if self.names_cases:
+                alert["details"] = [*cases, *alert["details"]]
+        return alerts
 
     @cached_property
     def test(self) -> CaseReport | None:

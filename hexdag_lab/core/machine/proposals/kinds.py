@@ -22,6 +22,7 @@ from hexdag_lab.core.machine.studies.opening import (
 from hexdag_lab.core.proposals.proposal import Check, Proposal, ProposalState
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.proposals.tool_changes import tool_changes
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
@@ -64,7 +65,9 @@ class _GraphChange(ProposalKind):
         if rebased.empty:
             return None
         effect, checks = examine(state, rebased, self.proposal.id, self.proposal.at)
-        return replace(self.proposal, changeset=rebased, effect=effect, checks=checks)
+        tools = tool_changes(state.dag, state.inputs, rebased)
+        proposal = replace(self.proposal, approval_changes=tools.approvals, edited_actions=tools.edited_actions)
+        return replace(proposal, changeset=rebased, effect=effect, checks=checks)
 
     def electorate(self, state: RunState) -> Electorate:
         return electorate_of_change(state, self.proposal)

@@ -48,6 +48,15 @@ def _voters(state: RunState, call: ProposedCall) -> tuple[Seat, ...]:
     return tuple(seat for seat in members if seat.human or seat.id not in callers)
 
 
+def people_who_decide_calls(state: RunState, node: str) -> set[str]:
+    """Return the people for whom a call of a node would wait now, also after its reviewers have passed it on."""
+    people = tuple(seat for seat in state.seats.values() if seat.human and seat.role is not Role.OBSERVER)
+    electorate = Electorate(people, EXECUTOR, state.owner, state.at, additive=False, touches=(node,))
+    needs = state.tools.vote.evaluate({}, electorate, state.at).needs
+    names = {seat.id for seat in people}
+    return names.intersection(needs) or names
+
+
 def callers_of(state: RunState, call: ProposedCall) -> tuple[str, ...]:
     """Return the agents in whose name the node of a call can speak."""
     entry = state.dag.entries.get(call.node)

@@ -16,6 +16,7 @@ DefinitionKind = Literal["import", "constant", "function", "class", "module", "p
 GlobalName = tuple[str, str]
 """A module and a name in it."""
 
+MARK_SIZE = 8  #: bytes of the digests in a `ToolMark`
 _SHORT_KINDS = ("import", "constant", "data", "unknown", "withheld")  #: written without blank lines between
 
 
@@ -56,6 +57,21 @@ class HeldValue(NamedTuple):
     text: str
 
 
+class ToolMark(NamedTuple):
+    """Short digests of a marked tool. They only tell what a change does to it, and are in no other digest.
+
+    Attributes:
+        rule: Of its `approve=`, with all that this uses; empty if it has none.
+        code: Of its function, with all that this uses; empty if it is read-only.
+        reads: The names of the variables and attributes that `approve=` uses.
+    """
+
+    name: str
+    rule: str = ""
+    code: str = ""
+    reads: tuple[str, ...] = ()
+
+
 class NodeSource(NamedTuple):
     """The code of a node.
 
@@ -67,6 +83,7 @@ class NodeSource(NamedTuple):
         options: The expressions for options that are code, such as `when`, by name.
         uses: The definitions that `options` and the classes of its parameters need.
         held: The values that its definitions hold but do not show. Only diffs use them.
+        tools: The marked tools that its functions reached when it was shipped. Earlier releases stored none.
     """
 
     module: str
@@ -75,6 +92,7 @@ class NodeSource(NamedTuple):
     options: tuple[tuple[str, str], ...] = ()
     uses: tuple[GlobalName, ...] = ()
     held: tuple[HeldValue, ...] = ()
+    tools: tuple[ToolMark, ...] = ()
 
 
 def import_of(module: str, name: str, origin: GlobalName) -> Definition:
@@ -135,8 +153,10 @@ class SourceTable:
         node_rows = []
         for source in self._sources:
             indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
-            held = [list(value) for value in source.held]  # last, since stores before format 21 have none
-            node_rows.append([source.module, source.call, indexes, source.options, source.uses, *held])
+            row = [source.module, source.call, indexes, source.options, source.uses]
+            if source.held or source.tools:  # last, since stores before format 21 have neither
+                row += [list(map(list, source.held)), list(map(list, source.tools))]
+            node_rows.append(row)
         definition_rows = [list(definition) for definition in index_of]
         return {"sources": {"definitions": definition_rows, "nodes": node_rows}}
 
@@ -146,17 +166,21 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
     if "sources" not in data:
         return ()
     definitions = [_definition_from_row(*row) for row in data["sources"]["definitions"]]
-    return [
-        NodeSource(
-            module=str(module),
-            call=str(call),
-            definitions=tuple([definitions[index] for index in indexes]),
-            options=_pairs(options),
-            uses=_pairs(uses),
-            held=tuple(HeldValue(*map(str, value)) for value in held),
-        )
-        for module, call, indexes, options, uses, *held in data["sources"]["nodes"]
-    ]
+    return [_source_from_row(row, definitions) for row in data["sources"]["nodes"]]
+
+
+def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> NodeSource:
+    module, call, indexes, options, uses, *more = row
+    held, tools = more or ((), ())
+    return NodeSource(
+        module=str(module),
+        call=str(call),
+        definitions=tuple([definitions[index] for index in indexes]),
+        options=_pairs(options),
+        uses=_pairs(uses),
+        held=tuple(HeldValue(*map(str, value)) for value in held),
+        tools=tuple(ToolMark(str(name), str(rule), str(code), tuple(reads)) for name, rule, code, reads in tools),
+    )
 
 
 def _definition_from_row(

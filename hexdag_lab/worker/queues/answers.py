@@ -1,0 +1,62 @@
+"""Reads what a test function has returned, in the forms that libraries for evaluations have made common."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.runs.ratings import CaseCheck
+
+_VERDICT_FIELDS = ("pass", "passed", "pass_")  #: `pass` is a keyword, so classes spell it in the other ways
+_REASON_FIELDS = ("reason", "why", "comment", "message", "explanation")
+#: "No late refund" is no verdict, so the everyday words count only if they stand alone.
+_FAILING_TEXT = re.compile(
+    r"[\s*\"'`#]*(?:fail(?:ed|s|ure)?(?![\w-])|(?:false|no|incorrect|wrong|not ok)(?=[*\"'`]*\s*(?:$|[:,.!\n]|[-—]\s)))"
+    r"[\s*\"'`:,.!—-]*(?P<reason>.*)",
+    re.IGNORECASE | re.DOTALL,
+)
+
+
+def read_answer(answer: Any) -> CaseCheck:
+    """Return whether a case has passed, and otherwise the test's reason. Raises `SchemaError` without a verdict.
+
+    `(False, "late")`, `{"pass": False, "reason": "late"}` and `"FAIL: late"` all say the same.
+    """
+    verdict, reason = _split(answer)
+    why = "" if reason is None else str(reason)
+    if verdict is None or inspect.isgenerator(verdict) or inspect.ismethod(verdict):
+        text = "the test has returned no truth value; let it return True or False"
+        raise SchemaError(f"{text}. Its reason: {why}" if why else text)
+    if isinstance(verdict, str) and (failing := _FAILING_TEXT.match(verdict)):
+        return CaseCheck(False, why or failing["reason"].strip())
+    if verdict:
+        return CaseCheck(True)  # a queue would keep a reason in memory for each of its cases
+    return CaseCheck(False, why)
+
+
+def _split(answer: Any) -> tuple[Any, Any]:
+    """Return the verdict and the reason in an answer. Any other value is its own verdict."""
+    if isinstance(answer, Mapping):
+        fields = answer
+    else:
+        fields = {name: getattr(answer, name) for name in (*_VERDICT_FIELDS, *_REASON_FIELDS) if hasattr(answer, name)}
+    for name in _VERDICT_FIELDS:
+        if name in fields:
+            reasons = (fields[field] for field in _REASON_FIELDS if field in fields)
+            return fields[name], next(reasons, None)
+    if _is_pair(answer):
+        return answer[0], answer[1]
+    return answer, None
+
+
+def _is_pair(answer: Any) -> bool:
+    """Two actions in a list are no verdict with its reason."""
+    if not isinstance(answer, tuple | list) or len(answer) != 2:
+        return False
+    verdict, reason = answer
+    if verdict is None or type(verdict).__name__ in ("bool", "bool_"):  # also numpy's
+        return True
+    return isinstance(answer, tuple) and isinstance(reason, str)
