@@ -1,7 +1,7 @@
 """Compares a worker's copy of a node's globals with the originals: marked tools, their rules, models and addresses.
 
 The originals may have been used, and libraries make many parts on first use. So a model or an address counts only
-where both sides have the attribute.
+where both sides have the attribute, and an address only where neither is empty.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import dis
 import inspect
 import os
 import re
+import socket
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from hashlib import sha256
@@ -34,6 +35,7 @@ _HOST_VARIABLE = re.compile(r"URL|BASE|HOST|ENDPOINT|REGION|LOCATION|PORT")
 _INCIDENTAL = re.compile(r"cache|key|token|secret|password|time(?!out)|count|calls|(id|_at)$", re.IGNORECASE)
 _NUMBERS = SCALARS - {str}
 _NONE = "none"
+_PICKLE_METHODS = ("__getstate__", "__setstate__", "__reduce__", "__reduce_ex__")
 
 #: Objects that a node has had already, and may have changed on purpose.
 _handed_over = WeakValueDictionary[int, Any]()
@@ -198,24 +200,40 @@ def _differences(facts: list[Fact], copy: dict[str, ObjectPart]) -> Iterator[Cop
         elif fact.kind == "state":
             lost_state.append(f"`{fact.path}`")
         elif copied is not None or part.value is None:
-            yield _setting_difference(fact, part, _NONE if copied is None else copied.shown)
+            difference = _setting_difference(fact, part, _NONE if copied is None else copied.shown)
+            if difference is not None:
+                yield difference
     if lost_state:
         text = f"it is built again, without what has changed {first_few(lost_state, 3)} since"
         yield CopyDifference(f"{text}. If the node needs that, {advise_setup(facts[0].variable)}", is_fatal=False)
 
 
-def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDifference:
+def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDifference | None:
+    if fact.kind == "address" and fact.digest == _digest(""):
+        return None
     if fact.kind == "address" and (variable := min(_variables_with_host(shown, fact.shown), default="")):
         return CopyDifference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
     if fact.kind == "address" and fact.source and not os.environ.get(fact.source):
         return CopyDifference(f"it uses {shown}, not {fact.shown}, as the worker lacks {fact.source}", is_fatal=False)
+    if fact.kind == "address" and not part.value:  # the client chooses its server on first use
+        return None
     text = f"`{fact.path}` is {shown} there, not {fact.shown}"
     if fact.kind == "model" and (variable := _variable_behind_model(part.value, fact)):
         return CopyDifference(f"{text}; if that is not intended, check the worker's {variable}", is_fatal=False)
     if shown == fact.shown:
         text = f"`{fact.path}` is another address at {shown}"
+    if fact.kind == "address" and _may_be_chosen_here(part):
+        return CopyDifference(f"{text}; if that is not intended, {advise_setup(fact.variable)}", is_fatal=False)
     may_be_set_on_first_use = part.value is None and part.name.startswith(("_", "last"))
     return CopyDifference(text, is_fatal=not may_be_set_on_first_use)
+
+
+def _may_be_chosen_here(address: ObjectPart) -> bool:
+    """Whether an address names this process, or the user's own class decides what its copies have."""
+    if re.search(rf"\b({os.getpid()}|{re.escape(socket.gethostname())})\b", str(address.value)):
+        return True
+    methods = (getattr(type(holder.value), name, None) for holder in address.holders() for name in _PICKLE_METHODS)
+    return any(isinstance(method, FunctionType) and is_own_code(method) for method in methods)
 
 
 def _variable_behind_model(model: Any, original: Fact) -> str:

@@ -180,6 +180,36 @@ def test_a_pickle_that_drops_the_model_fails_the_node(cells, lab):
         result(lab, cells(lossy, "runner = Lossy(model='large')", SOLVE))
 
 
+SEARCH = """
+class Search:
+    def __init__(self, endpoint): self.endpoint = endpoint
+    def __getstate__(self): return {'endpoint': ON_WORKER}
+    def run(self):
+        self.endpoint = self.endpoint or 'http://127.0.0.1:3'
+        return self.endpoint
+"""
+
+
+@pytest.mark.parametrize(("here", "there"), [("http://127.0.0.1:2", None), ("http://127.0.0.1:2", ""), ("", "a:1")])
+def test_an_empty_address_is_no_difference(cells, lab, here, there):
+    names = cells(SEARCH.replace("ON_WORKER", repr(there)), f"runner = Search({here!r})", SOLVE)
+    with warnings.catch_warnings(action="error"):
+        assert result(lab, names) == (there or "http://127.0.0.1:3")
+
+
+def test_an_address_that_the_users_class_works_out_for_each_copy_only_warns(cells, lab):
+    names = cells(SEARCH.replace("ON_WORKER", "'replica-2'"), "runner = Search('replica-1')", SOLVE)
+    with pytest.warns(UserWarning, match=r"`runner\.endpoint` is replica-2 there.*setup="):
+        assert result(lab, names) == "replica-2"
+
+
+@pytest.mark.dask
+def test_a_rebuilt_object_may_name_its_own_process(cells, dask):
+    names = cells("runner = Runner(base_url=f'http://node-{os.getpid()}')", SOLVE)
+    with hx.Lab(pool=dask, store="memory://") as lab, pytest.warns(UserWarning, match=r"runner\.base_url"):
+        assert result(lab, names) == "small"
+
+
 def test_a_host_from_the_workers_environment_only_warns(cells, lab, monkeypatch):
     monkeypatch.setenv("SHOP_SERVER", "http://127.0.0.1:2")
     names = cells("runner = Runner(base_url=os.environ['SHOP_SERVER'] + '/v1')", SOLVE)
