@@ -340,6 +340,53 @@ found = [run(look), run(choose, setup=prepare), run(look)]
 
 
 @pytest.mark.slow
+def test_a_setting_that_is_made_once_for_each_worker_is_named_when_it_is_missing(tmp_path):
+    program = """
+from distributed import get_worker
+
+def once():
+    if not hasattr(get_worker(), "is_prepared"):
+        get_worker().is_prepared = True
+        vendor.mode = "once"
+        vendor.hooks.append("once")
+        vendor.set_tracking_uri("once")
+    return vendor.mode
+
+def always():
+    vendor.tier = "always"
+    return vendor.tier
+
+def configure():
+    vendor.retries = 3
+
+def retries():
+    return vendor.retries
+
+@hx.node(each="tickets")
+def stage(ticket):
+    if not hasattr(get_worker(), "has_region"):
+        get_worker().has_region = True
+        vendor.region = "eu"
+
+found = [[run(once), run(always), run(retries, setup=configure), run(look)["mode"]] for _ in range(2)]
+for name in ("first", "second"):
+    desk = lab.queue(name, hx.Dag.of(stage))
+    desk.add({"a": 1})
+    desk.wait(90)
+    desk.feed.wait(lambda state: not state.queue.walkers, 90)
+    desk.wait(90)  # the warning comes when the worker has left the queue
+"""
+    found, warnings = run_program(tmp_path, program, workers=1)
+    assert found == [["once", "always", 3, "a"], ["a", "always", 3, "a"]]
+    assert set(re.findall(r"(\w+) has made the setting vendor\.(\w+).*setup=", warnings)) == {
+        ("once", "mode"),
+        ("once", "hooks"),
+        ("once", "set_tracking_uri"),
+        ("stage", "region"),
+    }
+
+
+@pytest.mark.slow
 def test_a_setup_spares_only_its_own_node_the_warning(tmp_path):
     program = """
 def prepare():

@@ -35,6 +35,12 @@ def snapshot_call(function: Any, package: str) -> Callable[[], None]:
     return _snapshot(list(_written_by(function, package, MAX_CALL_DEPTH)))
 
 
+def watch_call(function: Any, package: str) -> Callable[[], list[Any]]:
+    """Return a function that reads the places which a call may assign."""
+    written = [entries for entries in _written_by(function, package, MAX_CALL_DEPTH) if type(entries.space) is dict]
+    return lambda: [dict(space) if keys is None else list(map(space.get, keys)) for space, keys in written]
+
+
 def snapshot_attributes(owner: Any) -> Callable[[], None]:
     """The same for the public attributes of a module or an object."""
     space = attributes_of(owner)

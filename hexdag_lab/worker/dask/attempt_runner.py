@@ -214,6 +214,7 @@ class AttemptRunner:
             if wanted is not None:
                 with self._applying:
                     _process().assigned.apply(files, say)
+                say = _process().assigned.undone.warning_first(task, say)
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
                 say(here(of_main_thread=False).described(module_files.loads(files)))

@@ -26,6 +26,7 @@ from hexdag_lab.support.import_hooks import after_imports
 from hexdag_lab.worker import model_settings
 
 from .notices import warn_user
+from .undone import UndoneSettings
 
 MAX_PUT_ASIDE = 2000  #: values of other runs that a worker keeps
 _files_in = lru_cache(maxsize=64)(module_files.loads)
@@ -49,6 +50,7 @@ class AppliedSettings:
         self._applied: dict[AssignedSetting, _Applied] = {}
         self._aside: dict[tuple[str, AssignedSetting], _Applied] = {}
         self._hooked: set[str] = set()
+        self.undone = UndoneSettings()
 
     def leave_for(self, wanted: tuple[AssignedSetting, ...], scope: str) -> None:
         """Undo the current settings, unless they are these."""
@@ -63,6 +65,7 @@ class AppliedSettings:
         self._scope = scope
         self._wanted = wanted
         self._files = {}
+        self.undone.enter(scope)
 
     def apply(self, files: bytes, say: Callable[[RunNotice], None]) -> None:
         """Set the wanted settings, and the state of the modules whose `files` came with an attempt's code."""
@@ -119,6 +122,8 @@ class AppliedSettings:
             earlier.restore()
         elif setting.by_program or is_repeatable or not any(map(self._is_coming, setting.importers)):
             self._set(module, setting)
+        if not setting.data:  # only a node makes it
+            self.undone.watch(setting)
 
     def _is_coming(self, module: str) -> bool:
         """Whether a module's own statements are going to run. They must not append or wrap a second time."""
