@@ -1,5 +1,6 @@
 """People can read what they decide on, and no screen or export shows a secret."""
 
+import csv
 import json
 from dataclasses import dataclass
 
@@ -8,6 +9,8 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.serialization.preview import preview_of
+from hexdag_lab.views.session.case_pages import CasePages
+from hexdag_lab.views.session.item_pages import ItemPages
 from hexdag_lab.worker.steps.arguments import text_of
 from tests.tools.desk import result, start
 
@@ -114,6 +117,62 @@ def test_no_view_of_an_item_has_its_secret(restartable, tmp_path, capsys, monkey
     for view in map(str, views):
         assert "north" in view
         assert SECRET[:6] not in view
+
+
+HARMLESS = {
+    "prior_authorization": "approved",
+    "authorization": "Pending since 2024-03-01",
+    "credentials": "MD, PhD",
+    "has_password": "yes",
+    "password": "not provided",
+    "password_strength": "weak",
+    "trade_secret": "mentioned in clause 4",
+    "token": "unbelievable",
+    "doc_key": "9f86d081884c7d659a2feaa0c55ad015",
+}
+SECRETS = {
+    "db_password": "swordfish",
+    "passphrase": "correct horse battery",
+    "api_key": "abcdefgh",
+    "client_secret": "opensesame",
+    "secret": "swordfish",
+    "refresh_token": "opensesame",
+    "maps_key": "9f86d081884c7d659a2feaa0c55ad015",
+    "slack_token": SECRET,
+    "db_credentials": "ada:swordfish",
+    "proxy_authorization": "Basic YWRhOnN3b3JkZmlzaA==",
+    "sms_token": "483920175",
+    "note": "sk-" + 4 * "made0up",
+}
+
+
+@pytest.mark.parametrize("is_queue", [False, True])
+def test_a_csv_file_masks_by_the_look_of_a_value_unless_it_is_unmasked(restartable, tmp_path, capsys, is_queue):
+    @hx.node(each="letters")
+    def extract(letter):
+        return HARMLESS | SECRETS
+
+    def exported(*flags):
+        path = tmp_path / f"{len(flags)}.csv"
+        assert not main(["items", "r", "extract", "--export", str(path), *flags, "--store", store])
+        (row,) = csv.DictReader(path.read_text("utf-8").splitlines())
+        return {name.rpartition(".")[2]: text for name, text in row.items() if name.startswith("result.")}
+
+    store = f"sqlite:///{tmp_path}/lab.db"
+    if is_queue:
+        run = restartable.lab.queue("r", hx.Dag.of(extract))
+        run.add({"a": "a letter"})
+    else:
+        run = restartable.lab.start(hx.Dag.of(extract), inputs={"letters": ["a letter"]}, run_id="r")
+    run.wait(60)
+    pages, node = (CasePages(), "") if is_queue else (ItemPages(), "extract")
+    download = pages.parts(run.view, node, {"node": node, "csv": 1})["items_csv"]
+    assert ("MD, PhD" in download["text"], "swordfish" in download["text"]) == (True, False)
+    assert download["remark"].endswith("hexdag-lab items r extract --export items.csv --unmasked")
+    assert exported() == HARMLESS | dict.fromkeys(SECRETS, "<hidden>")
+    assert "--unmasked" in capsys.readouterr().out
+    assert exported("--unmasked") == HARMLESS | SECRETS
+    assert main(["items", "r", "extract", "--unmasked", "--store", store]) == 2
 
 
 def test_the_preview_of_a_table_masks_a_column_of_secrets():

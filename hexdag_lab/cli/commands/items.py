@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.cli.csv_export import add_excel_flag, check_excel_flag, export_csv
 from hexdag_lab.cli.parser import Commands, screen, version, watched
 from hexdag_lab.core.base.safe_text import quoted, safe_line
-from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.runtime.publish.case_passes import was_stage
 from hexdag_lab.runtime.publish.item_cells import sorted_by
@@ -45,12 +44,15 @@ def add(commands: Commands) -> None:
     output.add_argument("--show", metavar="ITEM", help="show the item with this position or key in full")
     output.add_argument("--export", metavar="FILE", help="write their whole values to a new .csv file")
     add_excel_flag(items)
+    items.add_argument("--unmasked", action="store_true", help="export all values as they are, including secrets")
 
 
 def _items(options: argparse.Namespace) -> None:
     from hexdag_lab.views.model.item_table import ItemTable
 
     check_excel_flag(options)
+    if options.unmasked and options.export is None:
+        raise ValueError("--unmasked is only for a CSV file; use it with --export FILE.csv")
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
         if was_stage(run.state, options.node):
@@ -73,7 +75,7 @@ def _items(options: argparse.Namespace) -> None:
         if (opened := table.opened()) is not None:
             _print_item(opened, options)
         elif options.export is not None:
-            _export(list(table.csv_rows(table.matching())), options)
+            _export(list(table.csv_rows(table.matching(), is_masked=not options.unmasked)), options)
         else:
             _print_list(table, options)
         for note in items.notes:
@@ -102,7 +104,8 @@ def _stage_items(view: RunView, options: argparse.Namespace) -> None:
         cells = [sort_value(case, options.sort) for case in cases]
         cases = [cases[place] for place in sorted_by(cells, range(len(cases)), descending=options.descending)]
     if options.export is not None:
-        _export(case_csv_rows(view.cases, [case.key for case in cases], sys.maxsize), options)
+        keys = [case.key for case in cases]
+        _export(case_csv_rows(view.cases, keys, sys.maxsize, is_masked=not options.unmasked), options)
         return
     rows = list(map(case_row, cases if options.all else cases[:MAX_LINES]))
     columns = [column for column in case_columns(rows, query, view.cases.test_labels) if column["id"] != "age"]
@@ -192,7 +195,7 @@ def print_field(name: str, text: str) -> None:
 
 
 def _export(rows: list[list[Any]], options: argparse.Namespace) -> None:
-    from hexdag_lab.views.session.item_pages import export_remark
+    from hexdag_lab.views.session.item_pages import export_remark, mask_remark
 
     path = Path(options.export)
     if path.suffix != ".csv":
@@ -201,6 +204,5 @@ def _export(rows: list[list[Any]], options: argparse.Namespace) -> None:
         raise ValueError(f"{path} exists already; delete it, or choose another name")
     escaped = export_csv(path, rows, for_excel=options.excel)
     print(export_remark(len(rows) - 1, escaped))
-    if masked := [head for head, *cells in zip(*rows, strict=True) if any(HIDDEN in str(cell) for cell in cells)]:
-        where = safe_line(first_few(masked, MAX_NAMED))
-        print(f"Possible secrets are masked in {where}. In Python, run.result({options.node!r}) hides nothing.")
+    if not options.unmasked and (remark := mask_remark(rows, "add --unmasked")):
+        print(remark)

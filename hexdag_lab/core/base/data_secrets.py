@@ -11,7 +11,16 @@ from functools import lru_cache
 from itertools import islice
 from typing import Any
 
-from .secrets import HIDDEN, is_named_secret, masked_flags, masked_known, masked_text, may_have_secret, snake_case
+from .secrets import (
+    HIDDEN,
+    IsSecret,
+    is_named_secret,
+    masked_flags,
+    masked_known,
+    masked_text,
+    may_have_secret,
+    snake_case,
+)
 
 _UUID = r"[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}"
 _OF_LOGIN = re.compile(r"access|admin|api|app|auth|bearer|bot|client|master|passw|private|refresh|secret|session|sign")
@@ -22,6 +31,21 @@ _READABLE = (
     (re.compile(r"^key$"), re.compile(rf"(?:[A-Z]?[a-z_-]{{3,}}|[\d-]{{4,}})/.*|[\da-f]{{1,16}}|{_UUID}")),
     (re.compile(r"(?:^|_)(?:blob|case|customer|file|invoice|issue|item|order|record|ticket)_key$"), re.compile(r".*")),
 )
+#: Any text may be a password, so under these names only an `_ANSWER` is readable in a file.
+_HOLDS_SECRET = re.compile(
+    r"(?:passw(?:or)?d|pass_?phrase|pwd?|pass|keys?|^secret)(?:_(?:answer|confirm\w*|new|old|plain|text|value)|_?\d)?$"
+    rf"|(?:{_OF_LOGIN.pattern})\w*(?:secret|token)(?:_?\d)?$"
+)
+_ASKS = re.compile(r"(?:has|is|needs|asks|mentions|contains|requires|forgot)_")
+_ANSWER = re.compile(
+    r"yes|no|unknown|(?:not )?(?:given|provided|mentioned|required|changed|reset)|missing|expired|redacted",
+    re.IGNORECASE,
+)
+_KEY_OF_DATA = re.compile(
+    r"(?:^|_)(?:article|asset|chunk|content|dedup|dedupe|doc|document|entity|event|hash|image|lookup|message|page"
+    r"|product|source|text|thread)_key$"
+)
+_PLAIN_WORD = re.compile(r"\W*(?:[^\W\d_][^\W\dA-Z_]{0,15}|[A-Za-z]{1,4}|\d{1,4}(?:[-./]\d{1,4}){0,2})(?:'s)?\W*")
 _PROGRAM_FIELDS = ("command", "cmd", "program", "executable")
 _ENDS_A_WORD = re.compile(r"""[\s"'`\\;&|]""")
 
@@ -41,9 +65,23 @@ def is_secret_field(name: str, value: str) -> bool:
     return not any(names.search(words) and values.fullmatch(value) for names, values in _READABLE)
 
 
-def masked_field(name: str, text: str, known: Sequence[str]) -> str:
+def looks_secret(name: str, value: str) -> bool:
+    """Like `is_secret_field`, for a file. A program reads its masks as data, so plain words stay.
+
+    `credentials="MD, PhD"` and `has_password="yes"` are no secrets, and `password="swordfish"` is one."""
+    if not is_secret_field(name, value) or _ANSWER.fullmatch(value):
+        return False
+    words = snake_case(name)
+    if _KEY_OF_DATA.search(words):
+        return False
+    if _HOLDS_SECRET.search(words) and not _ASKS.match(words):
+        return True
+    return not all(map(_PLAIN_WORD.fullmatch, value.split()))
+
+
+def masked_field(name: str, text: str, known: Sequence[str], is_secret: IsSecret = is_secret_field) -> str:
     """Return a text, which may be a command, without secrets. Those that are `known` are masked anywhere."""
-    if is_secret_field(name, text):
+    if is_secret(name, text):
         return HIDDEN
     text = masked_known(text, known)
     if not may_have_secret(text):
@@ -51,22 +89,34 @@ def masked_field(name: str, text: str, known: Sequence[str]) -> str:
     return masked_text(masked_flags(text, is_secret_field), is_secret_field)
 
 
-def masked_data(name: str, value: Any, known: Sequence[str], *, most: int | None = None, program: str = "") -> Any:
+def masked_data(
+    name: str,
+    value: Any,
+    known: Sequence[str],
+    *,
+    most: int | None = None,
+    program: str = "",
+    is_secret: IsSecret = is_secret_field,
+) -> Any:
     """Return JSON data without secrets.
 
     Args:
         most: Cuts each text, list and dict to this length first, for a caller that shows far less.
         program: The program whose arguments the value may be.
+        is_secret: Decides about the whole text of a field.
     """
     if isinstance(value, str):
-        return masked_field(name, value[:most], known)
+        return masked_field(name, value[:most], known, is_secret)
     if isinstance(value, list):
-        return [masked_data(name, part, known, most=most) for part in masked_argv(value[:most], program)]
+        parts = masked_argv(value[:most], program)
+        return [masked_data(name, part, known, most=most, is_secret=is_secret) for part in parts]
     if not isinstance(value, dict):
         return value
     program = next((value[field] for field in _PROGRAM_FIELDS if isinstance(value.get(field), str)), "")
     fields = islice(value.items(), most)
-    return {key: masked_data(str(key), part, known, most=most, program=program) for key, part in fields}
+    return {
+        key: masked_data(str(key), part, known, most=most, program=program, is_secret=is_secret) for key, part in fields
+    }
 
 
 def masked_argv(words: Sequence[Any], program: str = "") -> list[Any]:

@@ -8,8 +8,9 @@ from decimal import Decimal
 from numbers import Real
 from typing import Any
 
-from hexdag_lab.core.base.data_secrets import masked_data
+from hexdag_lab.core.base.data_secrets import is_secret_field, masked_data
 from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.secrets import IsSecret
 from hexdag_lab.serialization.masks import environment_secrets
 
 from .item_frames import MAX_DEPTH, fields_of
@@ -54,12 +55,20 @@ def whole_text(value: Any, *, indent: int | None = None) -> str:
         return brief(value)
 
 
-def shown_text(value: Any, name: str = "", *, indent: int | None = None, most: int | None = None) -> str:
+def shown_text(
+    value: Any,
+    name: str = "",
+    *,
+    indent: int | None = None,
+    most: int | None = None,
+    is_secret: IsSecret = is_secret_field,
+) -> str:
     """Return `whole_text` without secrets, for a screen or a file.
 
     Args:
         name: That of its field or column, such as "item.api_key".
         most: The length beyond which the text may be incomplete.
+        is_secret: Decides about the whole text of a field.
     """
     if value is ABSENT:
         return ""
@@ -68,7 +77,8 @@ def shown_text(value: Any, name: str = "", *, indent: int | None = None, most: i
     except Exception:  # as in `whole_text`
         plain = brief(value)
     field = name.rpartition(".")[2]
-    return whole_text(masked_data(field, plain, environment_secrets(), most=most), indent=indent)
+    masked = masked_data(field, plain, environment_secrets(), most=most, is_secret=is_secret)
+    return whole_text(masked, indent=indent)
 
 
 def _plain(value: Any) -> Any:

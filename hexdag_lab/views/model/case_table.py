@@ -24,7 +24,7 @@ from hexdag_lab.runtime.publish.step_list import RecordedStep
 from .case_rating import rating_data
 from .item_data import CaseCheckLine, CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
 from .item_fields import MAX_CELL, cell_text, opened_fields
-from .item_table import column_id, csv_cell, masked_cell
+from .item_table import column_id, csv_cell, exported_cell, masked_cell
 from .items import MAX_SAVED
 
 MAX_COLUMNS = 20  #: for the fields of one value
@@ -142,14 +142,14 @@ def sort_value(case: Case, column: str) -> Any:
     return cell[:MAX_CELL] if isinstance(cell, str) else cell
 
 
-def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int) -> list[list[Any]]:
+def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int, *, is_masked: bool = True) -> list[list[Any]]:
     """Return the heads, and the whole values of each case; nothing if they have over `max_size` characters."""
     wanted = set(keys)
     records = {}
     size = 0
     for key in cases:  # in any other order, each case would load a page of the archive
         if key in wanted:
-            records[key] = _csv_record(cases[key])
+            records[key] = _csv_record(cases[key], is_masked=is_masked)
             size += sum(len(str(cell)) for cell in records[key].values())
         if size > max_size:
             return []
@@ -163,13 +163,13 @@ def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int) -> list[l
     return [heads, *rows]
 
 
-def _csv_record(case: Case) -> dict[str, Any]:
+def _csv_record(case: Case, *, is_masked: bool) -> dict[str, Any]:
     return {
         "key": case.key,
         "state": case.state,
         "stage": case.stage,
-        **{id_: masked_cell(cell, id_) for id_, cell in _fields(case, None, inf).items()},
-        "error": masked_cell(case.error, "error"),
+        **{id_: exported_cell(cell, id_, is_masked=is_masked) for id_, cell in _fields(case, None, inf).items()},
+        "error": exported_cell(case.error, "error", is_masked=is_masked),
         "actions": ", ".join(map(_action_text, shown_actions(case))),
         "cost": round(case.cost, 10),
         "is_estimate": case.is_estimate,

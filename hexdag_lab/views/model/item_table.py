@@ -9,6 +9,7 @@ from itertools import islice
 from math import isnan
 from typing import Any, Literal
 
+from hexdag_lab.core.base.data_secrets import looks_secret
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.safe_text import safe_line
@@ -340,7 +341,7 @@ class ItemTable:
             name += "-dry-run"
         return csv_name(name, self._query, len(matching), len(self._all))
 
-    def csv_rows(self, matching: Sequence[int]) -> Iterator[list[Any]]:
+    def csv_rows(self, matching: Sequence[int], *, is_masked: bool = True) -> Iterator[list[Any]]:
         """Yield the heads, and the whole values of each item. Unless they were sorted, they are in the map's order."""
         items = self._items
         positions = matching if self._query.get("sort") else sorted(matching)
@@ -362,7 +363,7 @@ class ItemTable:
         yield heads
         keys = items.keys
         for position, record, own in zip(positions, records, figures, strict=True):
-            fields = [masked_cell(record.get(id_), id_) for id_ in ids]
+            fields = [exported_cell(record.get(id_), id_, is_masked=is_masked) for id_ in ids]
             cells = [keys[position], items.states[position], *fields, items.errors[position]]
             cost = None if isnan(own.cost) else round(own.cost, 10)
             cells += [_tools_text(own.actions), _tools_text(own.tools), own.calls, cost]
@@ -385,6 +386,12 @@ def masked_cell(value: Any, column: str) -> Any:
     if value is None or is_number(value):
         return value
     return shown_text(value, column)
+
+
+def exported_cell(value: Any, column: str, *, is_masked: bool) -> Any:
+    if not is_masked or value is None or is_number(value):
+        return value
+    return shown_text(value, column, is_secret=looks_secret)
 
 
 def csv_cell(value: Any) -> Any:

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.queues.state import QueueState
-from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.runtime.publish.cases import STATES, Case, CasePage
 from hexdag_lab.runtime.publish.item_cells import sorted_by
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -20,7 +20,7 @@ from hexdag_lab.views.model.item_data import ItemQuery, ItemsCsv, ItemTablePage,
 from hexdag_lab.views.model.item_table import PAGE, csv_name
 from hexdag_lab.views.model.messages import ShownParts
 
-from .item_pages import MAX_CSV, csv_text, export_remark
+from .item_pages import MAX_CSV, csv_text, export_command, export_remark, mask_remark
 
 FILTERS = {"flagged": "Flagged", "rated": "Rated", "fails_test": "Fails a test"}
 
@@ -98,6 +98,9 @@ class CasePages:
         rows = case_csv_rows(view.cases, keys, MAX_CSV)
         text, escaped = csv_text(rows) if rows else ("", 0)
         remark = export_remark(len(keys), escaped, "case")
+        command = export_command(view.id, query["node"] or graph_of(view.state).stages[-1])
+        if masks := mask_remark(rows, f"run: {command} --unmasked"):
+            remark = f"{remark} {masks}"
         if not text:
             code = f'lab.queue("{view.id}").cases.to_pandas().to_csv("cases.csv")'
             remark = f"The file is too large for this page. Choose fewer cases, or run {code}, which hides no secrets."

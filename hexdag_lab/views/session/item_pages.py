@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import io
+import shlex
 from collections.abc import Iterable, Sequence
-from itertools import takewhile
+from itertools import takewhile, tee
 from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.base.spreadsheet import write_csv
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.item_data import ItemQuery, ItemsCsv
@@ -17,6 +19,7 @@ from hexdag_lab.views.model.item_table import ItemTable
 from hexdag_lab.views.model.messages import ShownParts
 
 MAX_CSV = 50_000_000  #: characters of a file that is sent to a page
+MAX_NAMED = 12  #: columns in a remark
 NO_TABLE: ShownParts = {"item_table": None, "opened_item": None, "items_csv": None}
 _FILTERS = ("search", "only", "since", "tool", "sort", "descending")
 
@@ -81,12 +84,15 @@ class ItemPages:
         if (made := self._parts["items_csv"]) is not None and made["number"] == number:
             return made
         name = table.file_name(self._matching)
-        text, escaped = csv_text(table.csv_rows(self._matching))
+        rows, to_search = tee(table.csv_rows(self._matching))
+        text, escaped = csv_text(rows)
+        command = export_command(items.run, items.node)
         if not text:
-            command = f"hexdag-lab items {items.run} {items.node} --export items.csv"
             remark = f"The file is too large for this page. Run: {command}"
             return {"number": number, "name": name, "text": "", "remark": remark}
-        remark = " ".join([export_remark(len(self._matching), escaped), *map(safe_line, items.notes)])
+        remarks = [export_remark(len(self._matching), escaped), *map(safe_line, items.notes)]
+        remarks.append(mask_remark(to_search, f"run: {command} --unmasked"))
+        remark = " ".join(filter(None, remarks))
         return {"number": number, "name": name, "text": text, "remark": remark}
 
 
@@ -97,6 +103,18 @@ def csv_text(rows: Iterable[Iterable[object]]) -> tuple[str, int]:
     if file.tell() > MAX_CSV:
         return "", 0
     return file.getvalue(), escaped
+
+
+def export_command(run: str, node: str) -> str:
+    return shlex.join(["hexdag-lab", "items", run, node, "--export", "items.csv"])
+
+
+def mask_remark(rows: Iterable[Sequence[object]], fix: str) -> str:
+    """Name the columns of a file that have a mask; empty if none has. A page never gets the values behind one."""
+    masked = [head for head, *cells in zip(*rows, strict=True) if any(HIDDEN in str(cell) for cell in cells)]
+    if not masked:
+        return ""
+    return f"Possible secrets are masked in {safe_line(first_few(masked, MAX_NAMED))}. For all values, {fix}"
 
 
 def export_remark(items: int, escaped: int, noun: str = "item") -> str:
