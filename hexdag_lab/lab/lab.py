@@ -426,6 +426,7 @@ class Lab:
         budget: Budget | Amount | None = None,
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
+        group: str | None = None,
     ) -> Queue:
         """Make or open a queue, in which cases keep arriving, and each is handled once.
 
@@ -446,6 +447,8 @@ class Lab:
             budget: As in `start`. An edit lowers `cost` or `item` at once; to raise them, use `raise_budget`.
             policy: Whose votes decide a change. An existing queue keeps its own too.
             tool_policy: Whose votes decide the calls of tools that need approval.
+            group: The field of a case's value that says what it belongs to. The cases of a group run in turn, and the
+                one that runs can take the next with `RunContext.receive`. Once given, it cannot change.
 
         Raises:
             Refused: If another kind of run has this name, or if cases cannot go through the graph one by one.
@@ -459,7 +462,7 @@ class Lab:
         graph = state.dag if dag is None else with_current_code(dag)
         old = None if state.queue is None else state.queue.terms
         terms = checked_terms(
-            graph, old, source=source, every=every, concurrency=concurrency, allow=allow, budget=budget
+            graph, old, source=source, every=every, concurrency=concurrency, allow=allow, budget=budget, group=group
         )
         given = {composed(key): value for key, value in (inputs or {}).items()}
         shipped_tests = None if tests is None else ship_tests(connection, tests, graph, terms.source)

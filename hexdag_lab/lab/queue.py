@@ -160,14 +160,15 @@ class Queue(Run):
             node: A stage, for the cases that have failed there. Any other node is retried as by `Run.retry`.
             by: Somebody who may steer the queue. Defaults to the lab's owner.
             reason: As in `Run.retry`.
-            items: The keys of the cases. Defaults to all failed ones.
+            items: The keys of the cases, which may also be cancelled or listening. Defaults to all failed ones.
             in_reply_to: As in `Run.retry`.
 
         Returns:
             The keys of these cases; for a node that is not a stage, the proposal.
 
         Raises:
-            Refused: If one of `items` has not failed, or has finished a stage with `effects=True` that seems renamed.
+            Refused: If one of `items` is in another state, was cancelled before a later case of its group began, or has
+                finished a stage with `effects=True` that seems renamed.
         """
         is_keys = isinstance(node, list | tuple | set | int)
         if is_keys or (node in self.cases and node not in self.dag):
@@ -229,7 +230,7 @@ class Queue(Run):
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait for a poll under way, and until the cases known by then have ended. `await desk` does the same.
 
-        It also waits for their tests. Failed cases give a warning, and no error.
+        It waits for their tests too, but for no case that listens or is behind one. Failed cases give a warning.
 
         Args:
             timeout: The maximum number of seconds to wait.
@@ -306,7 +307,7 @@ def _telling_of_delay(is_over: Callable[[RunState], bool]) -> Callable[[RunState
     def check(state: RunState) -> bool:
         nonlocal has_told
         text = describe_outage(state) or describe_load_failures(state)
-        if text and not has_told and queue_of(state).count("waiting"):
+        if text and not has_told and queue_of(state).ready:
             has_told = True
             print(safe(f"{text}. The queue keeps trying, even if you interrupt this wait."), file=sys.stderr)
         return is_over(state)

@@ -21,6 +21,7 @@ from .item_source import source_of
 MAX_KEY = 300  #: characters
 MAX_EXACT_FLOAT = 2**53  #: from here on, different ids can be the same float
 MAX_NAMED = 8  #: fields in an error
+_GIVE_RECORDS = "; give records, such as dicts"
 
 
 def case_key(raw: Any) -> str:
@@ -40,7 +41,7 @@ def _text_of(part: Any) -> str:
     if isinstance(part, Enum):
         part = part.value
     is_number = isinstance(part, Real | Decimal) and not isinstance(part, bool)
-    if part is None or type(part).__name__ in ("NAType", "NaTType") or (is_number and part != part):
+    if _is_missing(part):
         raise SchemaError("its key is missing; give each case an id")
     if is_number:
         return _number_text(part)
@@ -52,6 +53,27 @@ def _text_of(part: Any) -> str:
     if any(character < " " or "\ud800" <= character <= "\udfff" for character in text):
         raise SchemaError(f"its key {brief(text)} has a line break or another unprintable character; remove that")
     return text
+
+
+def _is_missing(value: Any) -> bool:
+    """A table has its own ways to say None."""
+    is_nan = isinstance(value, Real | Decimal) and value != value
+    return value is None or is_nan or type(value).__name__ in ("NAType", "NaTType")
+
+
+def group_of(record: Any, field: str) -> str:
+    """Return the group of a case, as text; empty if it stands alone. Raises `SchemaError`."""
+    try:
+        group = _field(record, field)
+    except SchemaError as error:
+        fix = f"the queue has group={field!r}, so give each case that field, with None if it stands alone"
+        raise SchemaError(f"{str(error).removesuffix(_GIVE_RECORDS)}; {fix}") from None
+    if _is_missing(group) or (isinstance(group, str) and not group.strip()):
+        return ""
+    try:
+        return case_key(group)
+    except SchemaError as error:
+        raise SchemaError(f"its field {field!r} names its group, and is read like a key, but {error}") from None
 
 
 def _number_text(number: Any) -> str:
@@ -125,7 +147,7 @@ def _entries(cases: Any, fields: tuple[str, ...]) -> Iterable[tuple[Any, Any]]:
 def _field(record: Any, name: str) -> Any:
     if not hasattr(record, "keys"):
         if not hasattr(record, name) or isinstance(record, str):
-            raise SchemaError(f"{brief(record)} has no field {name!r}; give records, such as dicts")
+            raise SchemaError(f"{brief(record)} has no field {name!r}{_GIVE_RECORDS}")
         return getattr(record, name)
     names = record.keys()  # a row of sqlite3 has them too
     if name not in names:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from datetime import date
 from hashlib import sha256
 from math import isnan
@@ -15,21 +16,25 @@ from uuid import UUID
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.failure import Failure
 from hexdag_lab.core.runs.value import Kept
 
 from . import stored, values
-from .case_keys import keyed_cases
+from .case_keys import group_of, keyed_cases
 from .content_ids import ID_LENGTH, UNSTABLE, ContentIds
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
 MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
 MAX_ROW = 60_000  #: bytes that every store takes
 CASE_OVERHEAD = 460  #: bytes of a case in a row, without its key and its value
+GROUP_OVERHEAD = 100  #: further bytes of a case with a group or a failure, without their texts
 _DECIMAL = re.compile(r"-?\d+\.\d+")
 
 
-def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[NewCase]:
-    """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large."""
+def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept], group: str = "") -> list[NewCase]:
+    """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large.
+
+    `group` is the field that names a case's group. A case without it gets a `failure`."""
     ids = ContentIds()
     offers = []
     for key, value in cases.items():
@@ -42,8 +47,16 @@ def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept]) -> list[New
             raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
         fields = field_texts(value, ids)
         text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
-        offers.append(NewCase(key, kept, _stable_id(value, ids), text_digest))
+        offer = NewCase(key, kept, _stable_id(value, ids), text_digest)
+        offers.append(_with_group(offer, value, group) if group else offer)
     return offers
+
+
+def _with_group(offer: NewCase, value: Any, field: str) -> NewCase:
+    try:
+        return replace(offer, group=group_of(value, field))
+    except SchemaError as error:
+        return replace(offer, failure=Failure(SchemaError.__name__, f"case {offer.key!r}: {error}"))
 
 
 def field_texts(record: Any, ids: ContentIds) -> dict[str, str]:
@@ -75,6 +88,8 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
     for case in cases:
         # A command from another process is JSON within JSON, which escapes each backslash twice more.
         needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * len(case.value.inline or b"")
+        if case.group or case.failure is not None:
+            needed += GROUP_OVERHEAD + 4 * len(json.dumps([case.group, str(case.failure)]))
         if batch and used + needed > max_bytes:
             yield tuple(batch)
             batch = []
@@ -85,7 +100,7 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
         yield tuple(batch)
 
 
-def polled_cases(result: Any, put: stored.WriteBlob | None) -> tuple[tuple[NewCase, ...], ...]:
+def polled_cases(result: Any, put: stored.WriteBlob | None, group: str = "") -> tuple[tuple[NewCase, ...], ...]:
     """Return the cases in the result of a source node, in batches. Raises `SchemaError`."""
     if not isinstance(result, Mapping):
         problem = f"the source of a queue must return a dict by key, not {type(result).__name__}"
@@ -97,4 +112,4 @@ def polled_cases(result: Any, put: stored.WriteBlob | None) -> tuple[tuple[NewCa
         kept = stored.keep(value, put)
         return kept if len(kept.inline or b"") <= MAX_INLINE else stored.as_blob(kept, put)
 
-    return tuple(batches(new_cases(keyed_cases(result), keep), MAX_ROW))
+    return tuple(batches(new_cases(keyed_cases(result), keep, group), MAX_ROW))

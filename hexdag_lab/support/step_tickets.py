@@ -72,6 +72,7 @@ class Activity:
         is_denied: Of a root: whether the provider has refused the key, the model or the account of its last call.
         is_over_budget: Of a root: whether its `refusal` is by the limit for one item, so that it fails.
         questions: Those for which it has waited in place.
+        receives: How many messages and silences its code has read.
         was_paced: Of a root: whether a call has waited because of a rate limit.
         has_left_pace: Of a root: whether the caller of such a call has gone meanwhile.
         skips_pace: Of a root: whether its calls go at once, and their refusals go to the caller.
@@ -88,6 +89,7 @@ class Activity:
         self.is_denied = self.is_over_budget = False
         self.began = time.monotonic()
         self.questions: list[StepTicket] = []
+        self.receives = 0
         self.was_paced = self.has_left_pace = self.skips_pace = False
         self.saved_keys: frozenset[str] = frozenset()  #: those before the checkpoint from which it continues
         self._counts: dict[str, set[int]] = defaultdict(set)

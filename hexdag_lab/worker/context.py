@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from fractions import Fraction
 from hashlib import sha256
 from math import isnan
@@ -41,6 +42,7 @@ from .failures import MAX_MESSAGE
 from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
 from .reporter.attempt_calls import CallScope
+from .steps.receiving import checked_seconds, receive
 from .steps.scope import StepScope, current_scope
 from .steps.scope import Suspend as Suspend
 
@@ -384,6 +386,28 @@ class RunContext:
                 return asking.read(found.value)
             except SchemaError as error:  # the code has changed since, or a validator of the form refuses it
                 ask, id_ = replace(ask, why=_text(error)[:MAX_MESSAGE]), found.id
+
+    def receive(self, seconds: float | timedelta | None = None, *, dry_run: Any = None) -> Any:
+        """Wait for the next message of this case's group, in a queue with `group=`.
+
+        A message is the group's oldest waiting case that has never run. It is done once it is received, and starts
+        nothing. While the case waits, its state is "listening". After a restart, it gets the same results again.
+
+        Args:
+            seconds: How long to wait, from the first call; 0 only looks. Without it, there is no limit.
+            dry_run: The message that the first call of an item gets in a dry run or a trial.
+
+        Returns:
+            The value of the message, or None if none has come in time.
+
+        Raises:
+            NotAllowed: Outside of a queue with groups, and inside a function that is marked with `tool`.
+            SchemaError: If `seconds` is negative, or more than ten years.
+
+        Example:
+            >>> reply = hx.context().receive(timedelta(days=3))
+        """
+        return receive(self._scope_here(), checked_seconds(seconds))
 
     def _answered(self, ask: Ask, id_: str) -> Question:
         scope = self._scope_here()

@@ -164,7 +164,7 @@ def _run_attempt(
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, say)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
-                cases = polled_cases(value, world.keep) if task.is_source and task.is_in_run else ()
+                cases = polled_cases(value, world.keep, task.group) if task.is_source and task.is_in_run else ()
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)

@@ -34,7 +34,7 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
-from .queues import commands, polls, ratings, walkers
+from .queues import commands, listening, polls, ratings, walkers
 from .queues.table import is_stage
 from .reuse import reuse
 from .state import RunState
@@ -298,6 +298,7 @@ def _tick(step: Step, m: ms.Tick) -> None:
             walkers.reloads_due(step)
             walkers.probe_due(step)
             polls.start_if_due(step)
+            listening.deadlines_due(step)
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:

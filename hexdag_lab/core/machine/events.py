@@ -58,7 +58,9 @@ from .model_calls.events import SpendingExpected as SpendingExpected
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
 from .queues.events import CaseEnded as CaseEnded
+from .queues.events import CaseListens as CaseListens
 from .queues.events import CaseRated as CaseRated
+from .queues.events import CaseReceived as CaseReceived
 from .queues.events import CaseRetried as CaseRetried
 from .queues.events import CasesAdded as CasesAdded
 from .queues.events import CasesArchived as CasesArchived
@@ -66,6 +68,8 @@ from .queues.events import CasesChecked as CasesChecked
 from .queues.events import CasesLeased as CasesLeased
 from .queues.events import CasesMoved as CasesMoved
 from .queues.events import ChecksSet as ChecksSet
+from .queues.events import DeadlinesPassed as DeadlinesPassed
+from .queues.events import ListenerLeft as ListenerLeft
 from .queues.events import LoadDue as LoadDue
 from .queues.events import PollRequested as PollRequested
 from .queues.events import PollStarted as PollStarted
@@ -1008,6 +1012,7 @@ AnyEvent = (
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
+    | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
@@ -1018,6 +1023,7 @@ UNHOOKED = (
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
+    CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

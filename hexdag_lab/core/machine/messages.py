@@ -108,15 +108,18 @@ class SetQueueTerms(_Order):
 
 @record
 class AddCases(_Order):
-    """Offer cases to a queue, as many as fit into a row of the journal. The answer lists the new keys."""
+    """Offer cases to a queue, as many as fit into a row of the journal. The answer lists the new keys.
+
+    `group` is the field from which their groups were read."""
 
     cases: tuple[NewCase, ...]
     done: bool = False
+    group: str = ""
 
 
 @record
 class RetryCases(_Order):
-    """Move failed cases to the newest version; with None, all of them. The answer lists their keys."""
+    """Move cases to the newest version; with None, all failed ones. The answer lists their keys."""
 
     keys: tuple[str, ...] | None = None
 

@@ -345,6 +345,10 @@ class RunState(NamedTuple):
                 times.append(self.queue.outage.due)
             if self.queue.polls.due is not None and self.status is RunStatus.RUNNING:
                 times.append(self.queue.polls.due)
+            has_source = self.queue.terms.source in self.dag
+            deadline = self.queue.next_deadline(has_source=has_source, may_poll=self.status is RunStatus.RUNNING)
+            if deadline is not None:
+                times.append(deadline)
         times += [due for due in map(self.due_of, self.holds) if due is not None]
         if self.day is not None:
             times.append(self.day.ends_at)

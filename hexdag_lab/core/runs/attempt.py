@@ -88,6 +88,7 @@ class Task(NamedTuple):
     failure: Failure | None = None  # call `on_error` with it, in place of the function
     in_notebook: bool = False  # its output is recorded for a cell
     is_source: bool = False  # its result has the cases of a queue
+    group: str = ""  # for such a node, the field of a case that names its group
 
     # -- A node: what its earlier attempts have left
     saved: Kept | None = None

@@ -2,6 +2,9 @@
 
 A *stage* is a node that depends on the cases. A *walker* is a task of the pool that takes cases of one version through
 their stages. The core *leases* cases to it, and only the latest lease of a case counts.
+
+The cases of one *group*, such as the mails about an invoice, run in turn. The one that runs can receive a later one as
+a *message*. A call of `receive` that ends without one gets a *silence*.
 """
 
 from __future__ import annotations
@@ -25,8 +28,10 @@ KILLS_WORKERS = Failure(
     "look for a crash in a library, or for a lack of memory",
 )
 
-CaseState = Literal["waiting", "running", "asking", "done", "failed", "cancelled"]
-OPEN_STATES = ("waiting", "running", "asking")
+NO_GROUPS = 'only the cases of a queue with groups get any; name their field, as in lab.queue(…, group="ticket")'
+
+CaseState = Literal["waiting", "running", "asking", "listening", "done", "failed", "cancelled"]
+OPEN_STATES = ("waiting", "running", "asking", "listening")
 
 
 @record
@@ -39,6 +44,7 @@ class QueueTerms:
         every: Seconds between two polls of a source node.
         allow: The hosts to which the tests of its proposals may write.
         budget: As `Lab.queue` last gave it. Only an edit lowers the limits, so an old cell undoes no increase.
+        group: The field of a case's value that names its group; empty if the queue has no groups.
     """
 
     source: str
@@ -46,18 +52,22 @@ class QueueTerms:
     every: float | None = None
     allow: tuple[str, ...] = ()
     budget: Budget | None = None
+    group: str = ""
 
 
 @record
 class NewCase:
     """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can.
 
-    A record also has a `text_digest`, which stays the same on its way through a CSV file."""
+    A record also has a `text_digest`, which stays the same on its way through a CSV file. `group` is empty if
+    the case stands alone. A polled case has a `failure` if its group cannot be read."""
 
     key: str
     value: Kept
     digest: str
     text_digest: str = ""
+    group: str = ""
+    failure: Failure | None = None
 
 
 @record
@@ -69,6 +79,7 @@ class StageResult:
             returned something else, which is `value`. "skipped" if it has no result.
         failure: The error for which `on_error` has stood in, or that of an optional stage.
         is_private: Whether the stage has `preview=False`.
+        receives: How many messages and silences it has read.
     """
 
     kind: Literal["own", "whole", "absent", "skipped"]
@@ -76,6 +87,31 @@ class StageResult:
     seconds: float = 0.0
     failure: Failure | None = None
     is_private: bool = False
+    receives: int = 0
+
+
+@record
+class Receive:
+    """A call of `ctx.receive`, through all passes of its case.
+
+    Attributes:
+        called_at: When it was first made. Its deadline counts from there.
+        step: The id of the step that has its result; empty while it has none.
+        message: The key of the case that it has got; empty for a silence.
+    """
+
+    called_at: float = 0.0
+    step: str = ""
+    message: str = ""
+
+
+@record
+class Listener:
+    """A `step` that waits for the result at a `position` of `CaseRecord.receives`, until `due`, in milliseconds."""
+
+    position: int
+    step: str
+    due: int | None = None
 
 
 @wide
@@ -98,6 +134,10 @@ class CaseRecord(NamedTuple):
         page: For a small row, the page of the archive that has the whole case.
         large_values: For a small row, its values that are blobs, so that pruning spares them without reading the page.
         corrected: The digest of the value that somebody has replaced after it failed. No poll brings that back.
+        group: Empty if it stands alone. `previous` is the key of the case that has arrived before it in its group.
+        is_behind: Whether it waits for an earlier case of its group.
+        received_by: The key of the case that has taken it as a message.
+        receives: Its calls of `ctx.receive` in all stages, in order. `listeners` has those that wait.
         estimated: How many of its calls are in `cost` with an upper bound.
     """
 
@@ -128,6 +168,12 @@ class CaseRecord(NamedTuple):
     declared: FrozenDict[Fraction] = FrozenDict()
     text_digest: str = ""
     corrected: str = ""
+    group: str = ""
+    previous: str = ""
+    is_behind: bool = False
+    received_by: str = ""
+    receives: tuple[Receive, ...] = ()
+    listeners: tuple[Listener, ...] = ()
     estimated: int = 0
 
     def is_same_record(self, offered: NewCase) -> bool:
@@ -136,6 +182,24 @@ class CaseRecord(NamedTuple):
     @property
     def is_open(self) -> bool:
         return self.state in OPEN_STATES
+
+    @property
+    def is_in_line(self) -> bool:
+        """Whether the later cases of its group have to wait for it. A failed one may be retried."""
+        return bool(self.group) and self.state not in ("done", "cancelled")
+
+    @property
+    def receives_read(self) -> int:
+        """How many of its `receives` its finished stages have read."""
+        return sum(result.receives for result in self.results.values())
+
+    @property
+    def unread_messages(self) -> tuple[str, ...]:
+        """The keys of the messages that it has received, and that no finished stage has read."""
+        return tuple(each.message for each in self.receives[self.receives_read :] if each.message)
+
+    def receive_at(self, position: int) -> Receive:
+        return self.receives[position] if position < len(self.receives) else Receive()
 
 
 @record

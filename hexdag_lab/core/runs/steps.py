@@ -1,7 +1,7 @@
 """Steps, as an attempt reports them.
 
 A *scope* is a node, an item of a map, or the inside of a tool call. A *pass* is one execution of a scope. A *step* is
-a model call, a tool call or a question. An *action* is a call of a tool that is not read-only.
+a model call, a tool call, a question or a call of `receive`. An *action* is a call of a tool that is not read-only.
 
 An attempt announces a tool call or a question with a `StepIntent`, and follows the `StepGrant` that it gets. Model
 calls travel in the same reports: see `model_calls`.
@@ -27,7 +27,7 @@ from .value import Kept
 MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
 MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
 
-StepKind = Literal["action", "read_only", "question", "planned", "refused"]
+StepKind = Literal["action", "read_only", "question", "receive", "planned", "refused"]
 """A dry run has "planned" in place of "action", and "refused" for an HTTP request that it has not sent."""
 
 
@@ -99,6 +99,8 @@ class StepIntent:
         may_take_note: Whether the tool's result can tell a model of a correction.
         correction: What an approver has changed. The lab adds it; `key`, `digest` and `arguments` stay as proposed.
         approve_error: In a dry run, the type of what its tool's `approve=` has raised.
+        seconds: How long a call of `receive` waits; None for no limit. `number` counts such calls in its pass.
+        message: The key of the case that such a call has got; empty for a silence. The lab adds it.
     """
 
     id: str
@@ -136,6 +138,8 @@ class StepIntent:
     may_take_note: bool = False
     correction: Correction | None = None
     approve_error: str = ""
+    seconds: float | None = None
+    message: str = ""
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)

@@ -7,10 +7,12 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.queues.commands import STALE_GROUP
 from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.lab.connection.connection import Connection
@@ -34,13 +36,30 @@ def add_cases(
     if is_loading_dry_run.is_set() or is_dry_child() or dry_scope() is not None:
         fix = 'add them in an hx.tool, or below `if __name__ == "__main__":`'
         raise Refused(f"a dry run cannot add real cases to queue {name}", rule="dry-run", fix=fix)
-    offered = new_cases(cases, partial(_keep, connection.shipping))
-    before = queue_of(connection.feed(name).state)
+    try:
+        return _add(connection, connection.feed(name).state, cases, fields, done=done, by=by)
+    except Refused as refused:
+        if refused.rule != STALE_GROUP:
+            raise
+    # Another process has just given the queue its groups.
+    return _add(connection, connection.read(name), cases, fields, done=done, by=by)
+
+
+def _add(
+    connection: Connection, state: RunState, cases: Mapping[str, Any], fields: tuple[str, ...], *, done: bool, by: str
+) -> list[str]:
+    name = state.run
+    before = queue_of(state)
+    group = before.terms.group
+    offered = new_cases(cases, partial(_keep, connection.shipping), group)
+    for case in offered:
+        if case.failure is not None and before.case(case.key) is None:  # a known case stays in its group
+            raise SchemaError(case.failure.message)
     known = KnownRecords(name, before, connection.shipping.read)
     if not done:
         offered = known.drop_rekeyed(offered, cases, fields)
     parts = batches(offered, min(MAX_BATCH, connection.store.limits.value))
-    new = send(connection, name, [ms.AddCases(time.time(), by, part, done) for part in parts])
+    new = send(connection, name, [ms.AddCases(time.time(), by, part, done, group) for part in parts])
     after = queue_of(connection.feed(name).state)
     if after.changed > before.changed:
         rows = ((before.case(key), after.case(key)) for key in cases)

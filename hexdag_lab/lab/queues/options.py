@@ -14,6 +14,7 @@ from hexdag_lab.core.dag.node import NodeRef, name_of
 from hexdag_lab.core.dag.options import Amount, exact
 from hexdag_lab.core.machine.budget.case_costs import granted_today
 from hexdag_lab.core.machine.budget.limits import describe_amount
+from hexdag_lab.core.machine.queues.commands import refusal_of_group
 from hexdag_lab.core.machine.queues.graph_rules import find_source, graph_problem
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.budget import Budget
@@ -47,18 +48,22 @@ def checked_terms(
     concurrency: int | None,
     allow: object,
     budget: Budget | Amount | None,
+    group: str | None = None,
 ) -> QueueTerms:
     """Return the terms for a graph. An option that is not given stays as it was."""
     if concurrency is not None and (type(concurrency) is not int or concurrency < 1):
         raise ValueError(f"concurrency must be a whole number, 1 or more, not {concurrency!r}")
     if every is not None and (type(every) not in (int, float) or not 0 < every < inf):
         raise ValueError(f"every must be a number of seconds above 0, not {every!r}")
+    if group is not None and (not isinstance(group, str) or not group):
+        raise ValueError(f'group must name one field of the cases, as in group="ticket", not {group!r}')
     terms = old or QueueTerms(find_source(dag) if source is None else name_of(source))
     if source is not None and name_of(source) != terms.source:
         text = f"the cases of this queue come from {terms.source!r}, and that cannot change"
         raise Refused(text, rule="queue", fix="keep that name, or make a queue with another name")
-    if (problem := graph_problem(dag, terms.source)) is not None:
+    if (problem := graph_problem(dag, terms.source) or refusal_of_group(terms, group or "")) is not None:
         raise problem
+    terms = replace(terms, group=group or terms.group)
     if every is not None and terms.source not in dag:
         fix = f"add a node {terms.source} that returns the cases as a dict, or leave out every= and call add"
         raise Refused(f"every= polls a node, but {terms.source!r} is an input", rule="queue", fix=fix)

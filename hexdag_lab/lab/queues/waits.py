@@ -9,7 +9,7 @@ from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.queues.troubles import failed_shared_nodes
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
-from hexdag_lab.core.runs.cases import CaseState
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState
 from hexdag_lab.core.runs.run import SETTLED, RunStatus
 from hexdag_lab.lab.waiting import has_busy_agents, needed, to_answer
 
@@ -30,7 +30,7 @@ class KnownCases:
         return self._total is not None
 
     def have_ended(self, state: RunState) -> bool:
-        """Whether they are done, failed or cancelled, or none can begin because a node above the stages has failed."""
+        """Whether they have ended or listen, or none can begin because a node above the stages has failed."""
         if state.resting:
             return True
         if not self.has_polled(state) or self._is_any(state, "running") or _has_shared_work(state):
@@ -72,16 +72,21 @@ class KnownCases:
 
     def _is_any(self, state: RunState, *states: CaseState) -> bool:
         queue = queue_of(state)
-        if not any(map(queue.count, states)):
+        # A case behind another counts as that one does, and that one is known too.
+        if not any(queue.ready if each == "waiting" else queue.count(each) for each in states):
             return False
         if self._total is None or self._total == queue.total:
             return True
         witness = queue.cases.get(self._witness)
-        if witness is None or witness.state not in states:  # the newest one ends last, so the table is rarely scanned
-            known = (case for case in queue.cases.values() if case.state in states and case.number < self._total)
+        if witness is None or not _is_in(witness, states):  # the newest one ends last, so the table is rarely scanned
+            known = (case for case in queue.cases.values() if _is_in(case, states) and case.number < self._total)
             witness = max(known, key=lambda case: case.number, default=None)
         self._witness = "" if witness is None else witness.key
         return witness is not None
+
+
+def _is_in(case: CaseRecord, states: tuple[CaseState, ...]) -> bool:
+    return case.state in states and not case.is_behind
 
 
 def _has_shared_work(state: RunState) -> bool:

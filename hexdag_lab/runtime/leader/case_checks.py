@@ -113,6 +113,8 @@ class _CaseChecker:
             case = whole_case(state, key, context.read)
         except HexdagError as error:
             return CaseCheck(None, shortened(str(error), MAX_REASON))
+        if case.row.received_by:
+            return CaseCheck(None, "it is a message, which another case has received")
         if not case.row.leases:
             return CaseCheck(None, "it was added as done")
         try:

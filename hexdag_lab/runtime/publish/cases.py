@@ -15,6 +15,7 @@ from hexdag_lab.core.base.wording import counted, size
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe_counts
 from hexdag_lab.core.machine.queues.archive import with_only
+from hexdag_lab.core.machine.queues.groups import case_ahead
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
@@ -49,13 +50,17 @@ class Case:
 
     Attributes:
         key: Its key, which is a text.
-        state: "waiting", "running", "asking", "done", "failed" or "cancelled".
+        state: "waiting", "running", "asking", "listening", "done", "failed" or "cancelled".
         version: The version that it runs on; None until it has begun.
         stage: Where it is, has failed or was cancelled; empty before its start and once it is done.
         cost: The dollars that it has cost, in all passes.
         is_estimate: Whether `cost` is an upper bound, because an answer was lost, or has had no usage so far.
-        is_flagged: Whether its key came again with another value, which was not handled.
+        is_flagged: Whether its key came again with another value, which was not handled; or whether it has ended
+            without reading one of its messages again.
         added_at: When it arrived, in unix seconds.
+        group: The group that it belongs to; None if it stands alone.
+        behind: The key of the case whose turn it is, while this one waits for that; else None.
+        received_by: The key of the case that has taken it as a message; else None.
     """
 
     def __init__(self, state: RunState, row: CaseRow, reader: CaseReader) -> None:
@@ -71,6 +76,10 @@ class Case:
         self.is_estimate = row.estimated > 0
         self.is_flagged = row.has_changed
         self.added_at = row.added_at
+        self.group = row.group or None
+        self.received_by = row.received_by or None
+        ahead = case_ahead(queue_of(state), row)
+        self.behind = None if ahead is None else ahead.key
 
     @cached_property
     def run_state(self) -> RunState:
@@ -322,7 +331,7 @@ class CaseList(Mapping[str, Case]):
 
     def _newest_keys(self, only: str) -> Iterable[str]:
         queue = self._queue
-        if only in ("running", "asking", "failed"):  # these are never archived, and may be very old
+        if only in ("running", "asking", "listening", "failed"):  # these are never archived, and may be very old
             rows = [row for row in queue.cases.values() if row.state == only]
             return [row.key for row in sorted(rows, key=lambda row: -row.number)]
         keys = map(queue.key_at, reversed(range(queue.total)))

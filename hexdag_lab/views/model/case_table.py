@@ -30,7 +30,16 @@ from .items import MAX_SAVED
 MAX_COLUMNS = 20  #: for the fields of one value
 MAX_SHOWN = 3  #: of them, until the user chooses others
 MAX_ERROR = 6000  #: characters
-SIGNS = {"done": "●", "rescued": "●", "skipped": "–", "running": "◑", "asking": "◔", "failed": "✕", "cancelled": "⊘"}
+SIGNS = {
+    "done": "●",
+    "rescued": "●",
+    "skipped": "–",
+    "running": "◑",
+    "asking": "◔",
+    "listening": "◌",
+    "failed": "✕",
+    "cancelled": "⊘",
+}
 #: The arguments that the card of tool calls adds up, in static/review/tool_calls.tsx.
 _AMOUNT_NAME = re.compile(r"(^|_)(amount|total|price|cost|fee|fine|cents|dollars|usd|eur|quantity)$", re.IGNORECASE)
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")

@@ -20,6 +20,7 @@ class HeldCase:
     Attributes:
         results: Those of its finished stages.
         steps: Those of its current stage. `activity` is the latest pass of that.
+        receives: How many messages and silences that stage has read.
         job: Takes it through its stages.
         has_left: Whether that job has ended. If the case has not, it is given back.
     """
@@ -29,6 +30,7 @@ class HeldCase:
         self.results = dict(case.results)
         self.steps: CaseSteps | None = None
         self.activity: Activity | None = None
+        self.receives = 0
         self.job: asyncio.Task[None] | None = None
         self.is_stopped = self.has_left = False
         self.withdrawal = Withdrawal(task, free_slot=lambda: None)
@@ -37,6 +39,10 @@ class HeldCase:
     @property
     def waits_for(self) -> WaitReason:
         return "" if self.activity is None else self.activity.wait_kind()
+
+    @property
+    def receives_of_pass(self) -> int:
+        return 0 if self.activity is None else self.activity.receives
 
     def waited(self) -> float:
         return 0.0 if self.activity is None else self.activity.waited()

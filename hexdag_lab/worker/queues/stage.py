@@ -115,6 +115,7 @@ class LoadedStage:
         """Return None if the case was stopped."""
         began = time.perf_counter()
         held.activity = held.steps = None
+        held.receives = 0
         try:
             with made_of(self._classes), printing(self._print):
                 result = await self._run(held)
@@ -125,7 +126,7 @@ class LoadedStage:
         if not isinstance(result, StageResult):
             return result
         seconds = time.perf_counter() - began - held.waited()
-        return replace(result, seconds=round(seconds, 4), is_private=self.is_private)
+        return replace(result, seconds=round(seconds, 4), is_private=self.is_private, receives=held.receives)
 
     async def _run(self, held: HeldCase) -> StageResult | Failure | None:
         key, source = held.case.key, self.each.source
@@ -190,12 +191,16 @@ class LoadedStage:
 
     async def _call_with_retries(self, item: MapItem) -> ItemOutcome | None:
         failures = 0
+        held = _visit.get().steps.held
         while True:
             outcome = await self._caller.call(item, failures)
+            held.receives = held.receives_of_pass
             if outcome is None or outcome.failure is None or _visit.get().skips:
                 return outcome
             if failures >= self.each.retries or is_final(outcome.failure, self.each.retry_on):
-                return await self._caller.rescue(item, failures, outcome)
+                outcome = await self._caller.rescue(item, failures, outcome)
+                held.receives = max(held.receives, held.receives_of_pass)
+                return outcome
             failures += 1
             await asyncio.sleep(retry_delay(outcome.failure, self.each.backoff, failures))
 

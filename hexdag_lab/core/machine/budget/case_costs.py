@@ -10,6 +10,7 @@ from dataclasses import replace
 from fractions import Fraction
 from itertools import chain, islice
 
+from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.budget import Budget
@@ -71,10 +72,11 @@ def finishable_cases(state: RunState) -> int | None:
     usual = sum(queue.recent_costs) / len(queue.recent_costs)
     # Even the last call needs room for its longest answer.
     left = float(state.budget.cost - state.paid_of_budget - queue.max_reserved)
-    if left >= usual * sum(map(queue.count, _OPEN)):
+    if left >= usual * _count_under_way(queue):
         return None
     begun = queue.resumed.union(*(walker.cases for walker in queue.walkers.values()))
-    left -= sum(max(0.0, usual - float(queue.cases[key].cost)) for key in begun)
+    paying = (case for case in map(queue.cases.__getitem__, begun) if case.state != "listening")
+    left -= sum(max(0.0, usual - float(case.cost)) for case in paying)
     at_least = 0 if queue.count("running") else 1  # it may be cheaper, and if not, the queue asks for money
     return max(at_least, int(left / usual))
 
@@ -119,8 +121,13 @@ def money_for_next_case(state: RunState) -> Fraction:
 
 def increase_for_queue(state: RunState, lacks: Fraction, limit: Fraction) -> Fraction:
     """Return what to ask for, so that one request is enough for the open cases."""
-    open_cases = sum(map(queue_of(state).count, _OPEN))
+    open_cases = _count_under_way(queue_of(state))
     return max(lacks + open_cases * _mean_cost(state), limit * MIN_INCREASE)
+
+
+def _count_under_way(queue: QueueState) -> int:
+    """Count the open cases that will need money soon. One that listens may wait for weeks, and so may those behind."""
+    return sum(map(queue.count, _OPEN)) - queue.behind
 
 
 def _mean_cost(state: RunState) -> Fraction:

@@ -207,6 +207,7 @@ def task_of(state: RunState, name: str) -> Task:
         requires=frozenset(spec.requires), priority=state.ranks.get(name, 0),
         durable=spec.durable if state.queue is None else True,  # cases need a shared result long after it was made
         each=each, timeout=None if each else _timeout_of(state, spec), is_source=is_source(state, name),
+        group="" if state.queue is None else state.queue.terms.group,
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,

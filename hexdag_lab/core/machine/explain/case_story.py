@@ -29,6 +29,10 @@ CaseEvent = (
     | ev.PollStarted
     | ev.PollRequested
     | ev.ProbeDue
+    | ev.CaseListens
+    | ev.CaseReceived
+    | ev.DeadlinesPassed
+    | ev.ListenerLeft
 )
 
 
@@ -56,7 +60,18 @@ def about_cases(event: CaseEvent) -> str:
             return f"{event.by} asks for another poll"
         case ev.ProbeDue():
             return "the queue may try one case, to see whether the outage is over"
-    return _about_test(event)
+    return _about_message(event) or _about_test(event)
+
+
+def _about_message(event: CaseEvent) -> str:
+    match event:
+        case ev.CaseListens():
+            return f"case {event.key} waits for a message"
+        case ev.CaseReceived() if event.message:
+            return f"case {event.key} received {event.message}"
+        case ev.CaseReceived():
+            return f"case {event.key} goes on without a message"
+    return ""
 
 
 def _about_test(event: CaseEvent) -> str:

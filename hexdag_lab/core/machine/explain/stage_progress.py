@@ -34,4 +34,5 @@ def stage_state(state: RunState, stage: str) -> NodeState:
     queue = queue_of(state)
     if queue.count("running", stage):
         return NodeState.RUNNING
-    return NodeState.SUSPENDED if queue.count("asking", stage) else NodeState.WAITING
+    is_suspended = queue.count("asking", stage) or queue.count("listening", stage)
+    return NodeState.SUSPENDED if is_suspended else NodeState.WAITING

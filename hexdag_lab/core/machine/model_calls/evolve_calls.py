@@ -327,7 +327,7 @@ def _resumed(before: RunState, state: RunState, e: Any) -> RunState:
 
 def _cases_moved(before: RunState, state: RunState, e: ev.CasesMoved) -> RunState:
     """A case that asks has to go on after the answer, whether or not there is money by then."""
-    if e.state != "asking" or not state.ledger.refused_cases:
+    if e.state not in ("asking", "listening") or not state.ledger.refused_cases:
         return state
     return state._replace(ledger=state.ledger._replace(refused_cases=state.ledger.refused_cases.difference(e.keys)))
 

@@ -127,7 +127,7 @@ def _small_row(case: WholeCase, page: Kept) -> CaseRecord:
     values += [step.outcome.value for step in case.steps if step.outcome is not None]
     large = tuple(kept._replace(mac="") for kept in values if kept is not None and kept.blobs)
     row = row._replace(value=None, results=FrozenDict(), failure=None, steps=(), calls=(), scopes=(), replays=())
-    return row._replace(page=page, large_values=large, declared=_NO_COSTS)
+    return row._replace(receives=(), page=page, large_values=large, declared=_NO_COSTS)
 
 
 def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord:

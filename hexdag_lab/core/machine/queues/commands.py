@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine import events as ev
@@ -11,12 +12,15 @@ from hexdag_lab.core.machine.proposals.proposals import may_steer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.announced import drop
-from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase
+from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.run import Failure
 
 from .archive import settled_cases
-from .retries import plan_retry, refusal_to_retry, will_start_over
+from .listening import wake_groups
+from .retries import plan_retry, refusal_to_retry, silences_to_forget, will_start_over
 from .table import queue_of, waiting_steps
+
+STALE_GROUP = "stale-group"  #: the rule by which cases are refused whose groups were not read
 
 
 def refusal_for(state: RunState, by: str, keys: Iterable[str] = ()) -> Refused | None:
@@ -41,13 +45,39 @@ def set_terms(step: Step, m: ms.SetQueueTerms) -> None:
     if m.terms.source != terms.source:
         text = f"the cases of queue {step.state.run} come from {terms.source!r}, and that cannot change"
         return step.reply(Refused(text, rule="queue", fix="keep that name, or make another queue"))
-    if m.terms != terms:
-        step.emit(ev.QueueTermsSet, terms=m.terms, by=m.by)
+    if (refused := refusal_of_group(terms, m.terms.group)) is not None:
+        return step.reply(refused)
+    new_terms = replace(m.terms, group=m.terms.group or terms.group)
+    if new_terms != terms:
+        step.emit(ev.QueueTermsSet, terms=new_terms, by=m.by)
+    if new_terms.group != terms.group:
+        _restart_poll(step)
     return step.reply(True)
 
 
+def refusal_of_group(terms: QueueTerms, group: str) -> Refused | None:
+    if not group or terms.group in ("", group):
+        return None
+    text = f"the cases of this queue are grouped by {terms.group!r}, and that cannot change"
+    return Refused(text, rule="queue", fix="keep that field, or make a queue with another name")
+
+
+def _restart_poll(step: Step) -> None:
+    """A poll under way would return its cases without their groups."""
+    source = queue_of(step.state).terms.source
+    rec = step.state.nodes.get(source)
+    if rec is not None and rec.submitted:
+        step.recall([source])
+        step.emit(ev.AttemptsWithdrawn, nodes=(source,), why="the queue has got groups")
+
+
 def add(step: Step, m: ms.AddCases) -> None:
-    step.reply(refusal_for(step.state, m.by) or add_cases(step, m.cases, m.by, done=m.done))
+    if (refused := refusal_for(step.state, m.by)) is not None:
+        return step.reply(refused)
+    if m.group != queue_of(step.state).terms.group:
+        text = f"queue {step.state.run} has got groups while these cases were sent"
+        return step.reply(Refused(text, rule=STALE_GROUP, fix="add them again"))
+    return step.reply(add_cases(step, m.cases, m.by, done=m.done))
 
 
 def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = False) -> list[str]:
@@ -72,6 +102,11 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
             changed.append(key)
     if taken or changed:
         step.emit(ev.CasesAdded, cases=tuple(taken), by=by, changed=tuple(changed), done=done)
+    for case in taken:
+        if case.failure is not None and queue.case(case.key) is None:
+            end_case(step, queue_of(step.state).cases[case.key], "failed", failure=case.failure)
+    if queue.terms.group:
+        wake_groups(step, (case.group for case in taken))
     return new
 
 
@@ -89,7 +124,9 @@ def retry(step: Step, m: ms.RetryCases) -> None:
             return step.reply(refused)
     for case in cases:
         keeps, replays = plan_retry(step.state, case)
-        step.emit(ev.CaseRetried, key=case.key, by=m.by, keeps=keeps, replays=replays)
+        forgets = silences_to_forget(step.state, case, keeps)
+        step.emit(ev.CaseRetried, key=case.key, by=m.by, keeps=keeps, replays=replays, forgets=forgets)
+    wake_groups(step, (case.group for case in cases))  # a cancelled message is back
     return step.reply([case.key for case in cases])
 
 

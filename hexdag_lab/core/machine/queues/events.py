@@ -120,6 +120,41 @@ class CaseEnded(Event):
 
 
 @record
+class CaseListens(Event):
+    """A `step` of a case waits for a message, until `due`, in milliseconds. See `Listener`."""
+
+    key: str
+    position: int
+    step: str
+    due: int | None = None
+
+
+@record
+class ListenerLeft(Event):
+    """The caller of such a step no longer waits for it."""
+
+    key: str
+    step: str
+
+
+@record
+class CaseReceived(Event):
+    """A `step` of a case has got the case `message`, which is done by that. If that is empty, it has got a silence."""
+
+    key: str
+    position: int
+    step: str
+    message: str = ""
+
+
+@record
+class DeadlinesPassed(Event):
+    """The cases whose deadlines are not later than `until` are woken."""
+
+    until: float
+
+
+@record
 class CasesArchived(Event):
     """Ended cases leave only small rows in the state. The blob `page` has their whole records."""
 
@@ -156,9 +191,12 @@ class CasesChecked(Event):
 
 @record
 class CaseRetried(Event):
-    """A failed case waits for the newest version. It `keeps` the results of some stages. See `Case.replays`."""
+    """A failed, cancelled or listening case waits for the newest version.
+
+    It `keeps` the results of some stages, and `forgets` the silences of some steps. See `CaseRecord.replays`."""
 
     key: str
     by: str
     keeps: tuple[str, ...] = ()
     replays: tuple[tuple[str, str], ...] = ()
+    forgets: tuple[str, ...] = ()

@@ -33,7 +33,7 @@ def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
         rec = rec._replace(saved=None, waits_for="", decision=None, items=rec.items.forgotten())
         state = state._replace(nodes=state.nodes.set(name, rec), left=state.left + 1)
     state = recounted(state, with_downs(state.dag, names))
-    return _with_polls(state, queue_of(state).polls._replace(is_under_way=True, is_requested=False))
+    return _with_polls(state, queue_of(state).polls._replace(is_under_way=True, is_requested=False, began_at=e.at))
 
 
 def _without_lookups(state: RunState, node: str) -> RunState:
@@ -61,7 +61,7 @@ def follow_source(state: RunState, now: float) -> RunState:
     if rec is None:
         polls = Polls()
     elif rec.state not in SETTLED:
-        polls = polls._replace(is_under_way=True, due=None)
+        polls = polls._replace(is_under_way=True, due=None, began_at=polls.began_at if polls.is_under_way else now)
     else:
         if polls.is_under_way:
             polls = _after_poll(polls, _failure_of(state, queue.terms.source), now)
@@ -80,7 +80,7 @@ def _failure_of(state: RunState, source: str) -> Failure | None:
 def _after_poll(polls: Polls, failure: Failure | None, now: float) -> Polls:
     polls = polls._replace(is_under_way=False, ended=polls.ended + 1, ended_at=now, failure=failure)
     if failure is None:
-        return polls._replace(read_at=now, failures=0)
+        return polls._replace(read_at=now, read_from=polls.began_at, failures=0)
     return polls._replace(failures=polls.failures + 1)
 
 

@@ -19,6 +19,7 @@ from hexdag_lab.core.runs.steps import StepPlace
 
 from . import outages
 from .archive import cases_archived
+from .evolve_groups import GROUPS, without_silences
 from .evolve_polls import poll_requested, poll_started
 from .state import LoadFailure, QueueState, Walker
 from .table import graph_of, queue_of
@@ -34,11 +35,15 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
     queue = queue_of(state)
     rows = []
     new = list[str]()
+    latest = dict[str, str]()
     for offered in e.cases:
         case = queue.cases.get(offered.key)
         if case is None:
             case = CaseRecord(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
             new.append(offered.key)
+            if group := offered.group:
+                case = case._replace(group=group, previous=latest.get(group) or queue.latest.get(group, ""))
+                latest[group] = case.key
         elif case.leases and e.by != queue.terms.source:
             case = case._replace(corrected=case.corrected or case.digest)
         case = case._replace(value=offered.value, digest=offered.digest, text_digest=offered.text_digest)
@@ -49,6 +54,8 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
         else:
             queue = queue._replace(archived=queue.archived.set(key, queue.archived[key]._replace(has_changed=True)))
     queue = queue.with_arrivals(new).with_cases(rows)
+    if latest:
+        queue = queue._replace(latest=queue.latest.update(latest))
     if e.changed:
         queue = queue._replace(changed=queue.changed + len(e.changed), changed_at=e.at)
     return state._replace(queue=queue)
@@ -72,12 +79,12 @@ def _cases_leased(state: RunState, e: ev.CasesLeased) -> RunState:
         case = case._replace(
             state="running", version=e.version, walker=e.fence, leases=case.leases + 1, began_at=case.began_at or e.at
         )
-        rows.append(_at_next_stage(state, case))
+        rows.append(_at_next_stage(state, case._replace(listeners=())))  # its new pass calls `receive` again
     return _with_cases(state, rows)
 
 
 def _cases_moved(state: RunState, e: ev.CasesMoved) -> RunState:
-    if e.state == "asking":
+    if e.state in ("asking", "listening"):
         state = state._replace(queue=outages.after_asking(queue_of(state), e.keys))
     cases = map(queue_of(state).cases.__getitem__, e.keys)
     return _with_cases(state, [case._replace(state=e.state, walker=0 if e.returned else case.walker) for case in cases])
@@ -86,7 +93,7 @@ def _cases_moved(state: RunState, e: ev.CasesMoved) -> RunState:
 def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
     case = queue_of(state).cases[e.key]
     # A case that makes progress is no longer suspected of killing workers.
-    case = case._replace(results=case.results.updated({e.node: e.result}), losses=0)
+    case = case._replace(results=case.results.updated({e.node: e.result}), losses=0, listeners=())
     if e.result.value is not None and (cost := state.versions[e.version - 1].dag.nodes[e.node].cost):
         case = charge_stage(state, case, e.node, cost)
         state = state._replace(paid=state.paid + cost)
@@ -95,8 +102,11 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
 
 def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     case = queue_of(state).cases[e.key]
-    case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at)
+    case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at, listeners=())
     queue = outages.after_end(queue_of(state), case)
+    if e.state == "done" and case.unread_messages and not case.has_changed:
+        case = case._replace(has_changed=True)
+        queue = queue._replace(changed=queue.changed + 1)
     if e.state == "done":
         queue = queue._replace(recent_costs=(*queue.recent_costs, float(case.cost))[-RECENT_CASES:])
     return state._replace(queue=queue.with_cases([case]))
@@ -106,6 +116,8 @@ def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
     case = queue_of(state).cases[e.key]
     results = FrozenDict({stage: case.results[stage] for stage in e.keeps})
     case = case._replace(state="waiting", version=0, stage="", failure=None, ended_at=0.0, losses=0)
+    if case.receives:
+        case = case._replace(walker=0, listeners=(), receives=without_silences(case, e.forgets))
     return _with_cases(state, [case._replace(results=results, replays=e.replays, retries=case.retries + 1)])
 
 
@@ -174,6 +186,7 @@ def _load_due(state: RunState, e: ev.LoadDue) -> RunState:
 
 
 QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
+    **GROUPS,
     ev.QueueTermsSet: _terms_set,
     ev.CasesAdded: _cases_added,
     ev.CasesLeased: _cases_leased,
@@ -207,7 +220,7 @@ def _without_walkers(before: RunState, state: RunState, e: ev.Event) -> RunState
 def _run_ended(before: RunState, state: RunState, e: ev.Event) -> RunState:
     state = _without_walkers(before, state, e)
     unfinished = [case for case in queue_of(state).cases.values() if case.is_open]
-    return _with_cases(state, [case._replace(state="cancelled", ended_at=e.at) for case in unfinished])
+    return _with_cases(state, [case._replace(state="cancelled", ended_at=e.at, listeners=()) for case in unfinished])
 
 
 def _pool_changed(before: RunState, state: RunState, e: ev.Event) -> RunState:

@@ -138,7 +138,7 @@ def _places_of(state: RunState, walker: Walker, now: float) -> int:
         sharing = max_walkers(state) - sum(peer.is_closing for peer in peers)
     sharing = max(1, sharing)
     limit = concurrency_of(state) or walker.at_once * sharing
-    return ceil(min(limit, queue.count("waiting") + queue.count("running")) / sharing)
+    return ceil(min(limit, queue.ready + queue.count("running")) / sharing)
 
 
 def _is_suspect(case: CaseRecord) -> bool:
@@ -154,7 +154,7 @@ def _may_be_stuck(state: RunState, now: float) -> bool:
 def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
     """Return the cases that a walker starts now, or goes on with."""
     queue = queue_of(state)
-    if not walker.at_once or not queue.count("waiting"):
+    if not walker.at_once or not queue.ready:
         return []
     if (decided := walker.cases & queue.resumed) and walker.running and _may_be_stuck(state, now):
         return [queue.cases[min(decided)]]  # beyond the limit, to break the deadlock

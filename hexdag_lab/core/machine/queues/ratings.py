@@ -46,6 +46,9 @@ def _why_not_rated(state: RunState, m: ms.RateCase) -> Refused | None:
     rating = m.rating
     if case is None or rating is None:
         return None
+    if case.received_by:
+        text = f"case {m.key!r} is a message, which {case.received_by!r} has received"
+        return Refused(text, rule="case-state", fix="rate that case")
     if not case.leases:
         return Refused(f"case {m.key!r} has not run in this queue", rule="case-state", fix="rate one that has")
     if rating.value == "good" and case.state != "done":

@@ -23,6 +23,8 @@ from hexdag_lab.core.runs.steps import StepGrant, StepIntent, Wake
 
 from . import leases, walkers
 from .commands import drop_requests, end_case
+from .groups import ready_listeners
+from .listening import drop_listeners, wake_listeners
 from .state import Walker
 from .table import graph_of, leased_case, queue_of, waiting_steps
 from .wakes import wake_walker
@@ -36,6 +38,8 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     of_cases = m.report.of_cases
     record_outcomes(step, m.report.steps)
     _drop_abandoned(step, m.report.steps.dropped)
+    if m.report.steps.dropped and (walker := _walker_of(step.state, m)) is not None:
+        drop_listeners(step, walker, m.report.steps.dropped)
     grants.record_ends(step, m.report)
     for end in () if of_cases is None else of_cases.ends:
         _end_stage(step, end)
@@ -56,6 +60,9 @@ def _drop_abandoned(step: Step, ids: tuple[str, ...]) -> None:
         is_withdrawn = entry.state == "waiting" and leased_case(step.state, entry.intent.place) is not None
         if is_withdrawn or entry.state in ("running", "unknown"):
             drop(step, entry.node, [entry], "its caller no longer waits for it")
+        case = leased_case(step.state, entry.intent.place)
+        if case is not None and case.listeners and case.state == "asking":  # it may only listen from now on
+            step.emit(ev.CasesMoved, keys=(case.key,), state="waiting")
 
 
 def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
@@ -170,19 +177,27 @@ def _follow_waits(step: Step, walker: Walker, report: WalkerReport) -> None:
         if report.held.get(key) != case.leases:
             continue
         is_returned = key in report.returned
-        if key in asking and case.state != "waiting" and _has_to_wait(step.state, case):
-            moves["asking", is_returned].append(key)
+        if key in asking and case.state != "waiting" and (idle := _idle_state(step, case)) is not None:
+            moves[idle, is_returned].append(key)
         elif is_returned:
             moves["waiting", True].append(key)
         elif case.state != "running":
             moves["running", False].append(key)
+        else:  # a `Wake` can be lost, and no reminder names a listener
+            wake_listeners(step, [case])
     for (state, is_returned), keys in moves.items():
         step.emit(ev.CasesMoved, keys=tuple(keys), state=state, returned=is_returned)
 
 
-def _has_to_wait(state: RunState, case: CaseRecord) -> bool:
+def _idle_state(step: Step, case: CaseRecord) -> CaseState | None:
+    """Return the state of a case whose steps all wait; None if one of them can go on by now."""
+    state = step.state
     own = [entry for entry in waiting_steps(state, case) if entry.intent.place.lease == case.leases]
-    return bool(own) and not any(is_decided(state, entry.request) for entry in own)
+    if any(is_decided(state, entry.request) for entry in own) or ready_listeners(state, case, step.at):
+        return None
+    if own:
+        return "asking"
+    return "listening" if case.listeners else None
 
 
 def _lease(step: Step, walker: Walker) -> None:
@@ -190,6 +205,7 @@ def _lease(step: Step, walker: Walker) -> None:
     if in_place := [case for case in cases if case.walker]:
         step.emit(ev.CasesMoved, keys=tuple(case.key for case in in_place), state="running")
         steps = tuple(entry.id for case in in_place for entry in waiting_steps(step.state, case))
+        steps += tuple(listener.step for case in in_place for listener in case.listeners)
         wake_walker(step, walker, Wake(steps))
     if keys := tuple(case.key for case in cases if not case.walker):
         step.emit(ev.CasesLeased, keys=keys, fence=walker.fence, version=walker.version)

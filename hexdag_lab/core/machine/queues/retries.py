@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from hexdag_lab.core.base.errors import Refused
@@ -15,6 +15,7 @@ from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallReservation
 from hexdag_lab.core.runs.steps import StepIntent, StepPlace
 
+from .groups import later_cases
 from .table import graph_of, leased_case, queue_of
 
 
@@ -40,9 +41,8 @@ def _with_effects(versions: Iterable[Version]) -> set[str]:
 
 def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     """Results are kept by name, and an unmarked effect has no record, so a renamed stage would repeat it."""
-    if case.state != "failed":
-        text = f"case {case.key!r} is {case.state}, and only a failed case can be retried"
-        return Refused(text, rule="case-state", fix="to handle it once more, add it under a new key")
+    if why := _why_not_retried(state, case):
+        return Refused(why, rule="case-state", fix="to handle it once more, add it under a new key")
     stages = set(graph_of(state).stages)
     finished = _stages_with_effects(state, case).intersection(case.results)
     removed = finished - stages
@@ -58,6 +58,28 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     )
     fix = f"name that stage {old} again, and retry; or, to run all stages once more, add the case under a new key"
     return Refused(text, rule="case-state", fix=fix)
+
+
+def _why_not_retried(state: RunState, case: CaseRecord) -> str:
+    if case.state in ("failed", "listening"):
+        return ""
+    if case.state != "cancelled":
+        return f"case {case.key!r} is {case.state}, and only a failed, cancelled or listening case can be retried"
+    if case.page is not None:
+        return f"case {case.key!r} was cancelled long ago, and is archived"
+    for later in later_cases(queue_of(state), case):
+        if later.leases or later.received_by not in ("", case.key):
+            return f"case {case.key!r} was cancelled, and {later.key!r} of its group has begun since"
+    return ""
+
+
+def silences_to_forget(state: RunState, case: CaseRecord, keeps: Collection[str]) -> tuple[str, ...]:
+    """Return the steps of the silences that have led to no action. A reply may have come by now."""
+    kept = sum(case.results[stage].receives for stage in keeps)
+    actions = [entry for entry in actions_of(state, case) if not entry.is_replay]
+    last_action = max((entry.seq for entry in actions), default=0)
+    silences = [each.step for each in case.receives[kept:] if each.step and not each.message]
+    return tuple(id_ for id_ in silences if state.steps.entries[id_].seq > last_action)
 
 
 def plan_retry(state: RunState, case: CaseRecord) -> tuple[tuple[str, ...], tuple[tuple[str, str], ...]]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from bisect import insort
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from hexdag_lab.core.runs.ratings import CheckColumn, Rating
 from hexdag_lab.core.runs.run import Failure
 
 KEYS_PER_PAGE = 1024  #: a new case copies only the last page
+MIN_POLL_GAP = 1.0  #: seconds after a poll before a deadline starts another, so that many do not flood the source
 
 
 class Walker(NamedTuple):
@@ -53,7 +55,8 @@ class Polls(NamedTuple):
 
     Attributes:
         ended: How many have ended. `failures` counts the latest ones that have failed.
-        read_at: The end of the last one that has not failed.
+        read_at: The end of the last one that has not failed. `read_from` is its start.
+        began_at: The start of the latest one.
         is_requested: Whether somebody has asked for another after the one under way.
         due: When the next one starts.
     """
@@ -66,6 +69,8 @@ class Polls(NamedTuple):
     is_under_way: bool = False
     is_requested: bool = False
     due: float | None = None
+    began_at: float = 0.0
+    read_from: float = 0.0
 
 
 class Outage(NamedTuple):
@@ -100,6 +105,9 @@ class QueueState(NamedTuple):
         full_at: When the pool last had no room for a further walker.
         recent_costs: What the latest done cases have cost.
         max_reserved: The most that one call of a case has reserved since the last change.
+        lines: By group, the keys of its cases that are neither done nor cancelled, the oldest first.
+        latest: By group, the key of its newest case.
+        deadlines: The cases that listen, by the deadlines of their listeners. Only its first entry is sure to hold.
     """
 
     terms: QueueTerms
@@ -124,6 +132,9 @@ class QueueState(NamedTuple):
     changed_at: float = 0.0
     recent_costs: tuple[float, ...] = ()
     max_reserved: Fraction = Fraction(0)
+    lines: Overlay[tuple[str, ...]] = Overlay({})
+    latest: Overlay[str] = Overlay({})
+    deadlines: Heap = None
 
     @property
     def total(self) -> int:
@@ -133,6 +144,47 @@ class QueueState(NamedTuple):
     def ended(self) -> int:
         """The number of cases that will never run again. A failed one may be retried."""
         return self.count("done") + self.count("cancelled")
+
+    @property
+    def behind(self) -> int:
+        """The number of waiting cases whose turn has not come, because an earlier one of their group is not over."""
+        return self.counts.get("behind ", 0)
+
+    @property
+    def ready(self) -> int:
+        """The number of waiting cases that only lack a worker, room or money."""
+        return self.count("waiting") - self.behind
+
+    @property
+    def received(self) -> int:
+        """The number of done cases that others have taken as messages."""
+        return self.counts.get("received ", 0)
+
+    @property
+    def first_deadline(self) -> int | None:
+        """The earliest deadline of a listener, in milliseconds."""
+        return None if self.deadlines is None else self.deadlines.first[0][0]
+
+    def next_deadline(self, *, has_source: bool, may_poll: bool) -> float | None:
+        """Return when the first deadline passes, or else starts the poll that it needs; None if it waits for one."""
+        if self.first_deadline is None:
+            return None
+        due = self.first_deadline / 1000
+        if not has_source or self.polls.read_from >= due:
+            return due
+        if self.polls.is_under_way or self.polls.failure is not None or not may_poll:  # a failed poll has its backoff
+            return None
+        return max(due, self.polls.ended_at + MIN_POLL_GAP)
+
+    def without_deadlines(self, until: float) -> tuple[list[str], QueueState]:
+        """Return the keys of the cases with a deadline up to some time, and the table without those deadlines."""
+        keys = []
+        heap = self.deadlines
+        while heap is not None and heap.first[0][0] / 1000 <= until:
+            key, heap = pop(heap)
+            keys.append(key)
+            heap = _from_first_listener(heap, self.cases)
+        return list(dict.fromkeys(keys)), self._replace(deadlines=heap)
 
     def small_rows(self) -> Iterator[CaseRecord]:
         """Yield the archived cases. Unlike `archived.values()`, this leaves them packed."""
@@ -184,8 +236,11 @@ class QueueState(NamedTuple):
         the cases that each walker holds, and the waiting cases that have not begun (`fresh`) or have (`resumed`)."""
         rows = {case.key: case for case in cases}
         queue = self
+        if self.terms.group:
+            queue, rows = self._with_lines(rows)
         counts = Counter(dict(self.counts.items()))
         fresh = []
+        deadlines = []
         for key, case in rows.items():
             old = self.cases.get(key)
             counts.update(_counted_as(case))
@@ -194,6 +249,9 @@ class QueueState(NamedTuple):
                 queue = queue._with_holder(old, case)
             if _is_fresh(case) and not _is_fresh(old):
                 fresh.append(((case.number,), key))
+            for listener in case.listeners:
+                if listener.due is not None and (old is None or listener not in old.listeners):
+                    deadlines.append(((listener.due,), key))
         table = self.cases.update(rows)
         heap = push(self.fresh, fresh)
         # A heap can only lose its first entry, so the others go when they get there.
@@ -201,7 +259,38 @@ class QueueState(NamedTuple):
             _, heap = pop(heap)
         resumed = self.resumed.difference(rows)
         resumed = resumed.union(key for key, case in rows.items() if case.state == "waiting" and case.version)
-        return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, resumed=resumed)
+        due = _from_first_listener(push(self.deadlines, deadlines), table)
+        return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, resumed=resumed, deadlines=due)
+
+    def _with_lines(self, rows: dict[str, CaseRecord]) -> tuple[QueueState, dict[str, CaseRecord]]:
+        """Return the table with the lines of groups after some rows have changed, and all rows that this changes."""
+        joining = defaultdict[str, list[str]](list)
+        leaving = defaultdict[str, set[str]](set)
+        for key, case in rows.items():
+            was_in_line = key in self.cases and self.cases[key].is_in_line
+            if case.is_in_line and not was_in_line:
+                joining[case.group].append(key)
+            elif was_in_line and not case.is_in_line:
+                leaving[case.group].add(key)
+        if not joining and not leaving:
+            return self, rows
+
+        rows = dict(rows)
+
+        def row_of(key: str) -> CaseRecord:
+            return rows.get(key) or self.cases[key]
+
+        lines = {}
+        for group in dict.fromkeys([*joining, *leaving]):
+            old_line = self.lines.get(group, ())
+            line = [key for key in old_line if key not in leaving[group]] if leaving[group] else list(old_line)
+            for key in joining[group]:  # a cancelled case that is retried gets its place back
+                insort(line, key, key=lambda other: row_of(other).number)
+            for key in (*joining[group], *sorted(leaving[group]), *old_line[:1], *line[:1]):
+                case = row_of(key)
+                rows[key] = case._replace(is_behind=case.is_in_line and key != line[0])
+            lines[group] = tuple(line) or None
+        return self._replace(lines=self.lines.update(lines)), rows
 
     def _with_holder(self, old: CaseRecord, new: CaseRecord) -> QueueState:
         """A case never goes straight from one walker to another."""
@@ -218,11 +307,26 @@ class QueueState(NamedTuple):
 
 
 def _is_fresh(case: CaseRecord | None) -> bool:
-    return case is not None and case.state == "waiting" and not case.version
+    return case is not None and case.state == "waiting" and not case.version and not case.is_behind
+
+
+def _from_first_listener(deadlines: Heap, cases: Overlay[CaseRecord]) -> Heap:
+    """Drop the first deadlines, as long as their listeners have gone."""
+    while deadlines is not None:
+        (due,), key = deadlines.first
+        case = cases.get(key)
+        if case is not None and any(listener.due == due for listener in case.listeners):
+            break
+        _, deadlines = pop(deadlines)
+    return deadlines
 
 
 def _counted_as(case: CaseRecord) -> Iterator[str]:
     yield f"{case.state} "
+    if case.is_behind:
+        yield "behind "
+    if case.received_by:
+        yield "received "
     if case.stage:
         yield f"{case.state} {case.stage}"
     for stage, result in case.results.items():

@@ -62,7 +62,7 @@ def _grow(step: Step, version: int) -> None:
     state = step.state
     queue = queue_of(step.state)
     peers = leases.walkers_of(state, version)
-    if len(peers) >= leases.max_walkers(state) or queue.count("waiting") <= sum(not peer.running for peer in peers):
+    if len(peers) >= leases.max_walkers(state) or queue.ready <= sum(not peer.running for peer in peers):
         return
     if not peers and not any(leases.next_cases(state, version)):
         return

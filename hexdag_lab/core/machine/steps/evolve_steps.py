@@ -36,7 +36,7 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
         scope = scope._replace(expected=())
     if entry.request and (superseded or entry.is_taken_as_done or scope.passed_over):
         scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
-    if e.step.kind not in ("question", "refused"):
+    if e.step.kind not in ("question", "receive", "refused"):
         scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
         steps = note_marked(steps, e.node, e.step.name)
     if e.diverges:
@@ -90,7 +90,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
     scope, entries = current.scope, current.state.steps.entries
     key = e.request if e.step.kind == "question" else e.step.key
     before, asked_by = scope.progress.recent, scope.progress.asked_by
-    if e.step.kind == "read_only":
+    if e.step.kind in ("read_only", "receive"):
         before = ()
     elif (waiting := entries.get(e.step.renews or e.step.id)) is not None:
         # What has ended during its wait has not led to it.

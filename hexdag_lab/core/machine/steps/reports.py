@@ -18,6 +18,7 @@ from .announced import AGAIN, REPLACED, AnnouncedStep, drop, grant_for
 from .asked_questions import AnnouncedQuestion
 from .passes import may_be_outdated, pass_id_of
 from .planned_calls import DryRunCall
+from .receives import AnnouncedReceive
 from .renamed_keys import AnnouncedKey
 from .replies import reply_to_report
 from .tool_calls import AnnouncedCall
@@ -122,6 +123,8 @@ def _kind_of(step: Step, intent: StepIntent) -> type[AnnouncedStep]:
         return AnnouncedKey
     if intent.kind == "question":
         return AnnouncedQuestion
+    if intent.kind == "receive":
+        return AnnouncedReceive
     return AnnouncedCall if step.state.dry_run is None else DryRunCall
 
 

@@ -227,9 +227,9 @@ class AnnouncedCall(AnnouncedStep):
         is_shown = (shown.place.scope, shown.key) == (self.intent.place.scope, self.intent.key)
         outcome = None
         if isinstance(answer, dict) and (is_shown or not question.ask.covers_all):
-            outcome = _outcome_with(answer[WAS_DONE])
+            outcome = outcome_with(answer[WAS_DONE])
         elif recorded.state != "done" or not _has_value(recorded, self.intent):
-            outcome = _outcome_with(f"{self.intent.name} was done, but its result was lost.")
+            outcome = outcome_with(f"{self.intent.name} was done, but its result was lost.")
         return self.record("done", request=question.id, replays=recorded.id, outcome=outcome)
 
     def _take_as_failed(self, recorded: StepEntry, question: Question) -> StepGrant:
@@ -237,7 +237,7 @@ class AnnouncedCall(AnnouncedStep):
         outcome = recorded.outcome
         if outcome is None or outcome.value is None or recorded.state == "done" or self.intent.is_unreadable:
             text = f"{self.intent.name} has failed, according to {question.by}"
-            outcome = replace(_outcome_with(text), error=text)
+            outcome = replace(outcome_with(text), error=text)
         outcome = replace(outcome, state="raised", doubt="")
         return self.record("raised", request=question.id, replays=recorded.id, outcome=outcome)
 
@@ -367,7 +367,7 @@ class AnnouncedCall(AnnouncedStep):
         if taken is not None and taken.key != done.key:
             # Another call has got that result since the card was made, so this one may be new.
             return self._put_to_vote(self._left_out(), EarlierCall(taken.id, taken.arguments))
-        outcome = None if done.has_result else _outcome_with(f"{self.intent.name} was done, but its result was lost.")
+        outcome = None if done.has_result else outcome_with(f"{self.intent.name} was done, but its result was lost.")
         return self.record("done", request=request, replays=done.id, outcome=outcome)
 
 
@@ -384,6 +384,6 @@ def _has_private_input(state: RunState, node: str, place: StepPlace) -> bool:
     return any(is_hidden(state.nodes[name]) for name in state.dag.above(node))
 
 
-def _outcome_with(value: object) -> StepOutcome:
+def outcome_with(value: object) -> StepOutcome:
     data = json.dumps(value).encode()
     return StepOutcome("done", Kept("json", len(data), sha256(data).hexdigest(), data))

@@ -1,0 +1,86 @@
+"""How the events about messages change the rows of cases: a part of `evolve`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from typing import Any
+
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord, Listener, Receive
+
+from .table import queue_of
+
+
+def _with_cases(state: RunState, *cases: CaseRecord) -> RunState:
+    return state._replace(queue=queue_of(state).with_cases(cases))
+
+
+def _with_receive(case: CaseRecord, position: int, receive: Receive) -> CaseRecord:
+    """Tasks side by side can reach the lab out of order, so there may be a gap."""
+    receives = [*case.receives, *[Receive()] * (position + 1 - len(case.receives))]
+    receives[position] = receive
+    return case._replace(receives=tuple(receives))
+
+
+def _without_listener(case: CaseRecord, position: int) -> CaseRecord:
+    return case._replace(listeners=tuple(each for each in case.listeners if each.position != position))
+
+
+def _case_listens(state: RunState, e: ev.CaseListens) -> RunState:
+    case = _without_listener(queue_of(state).cases[e.key], e.position)
+    called_at = case.receive_at(e.position).called_at or e.at
+    case = _with_receive(case, e.position, Receive(called_at))
+    listeners = sorted([*case.listeners, Listener(e.position, e.step, e.due)], key=lambda each: each.position)
+    return _with_cases(state, case._replace(listeners=tuple(listeners)))
+
+
+def _listener_left(state: RunState, e: ev.ListenerLeft) -> RunState:
+    """The next call takes its position, and has a deadline of its own."""
+    case = queue_of(state).cases[e.key]
+    (position,) = (each.position for each in case.listeners if each.step == e.step)
+    return _with_cases(state, _with_receive(_without_listener(case, position), position, Receive()))
+
+
+def _case_received(state: RunState, e: ev.CaseReceived) -> RunState:
+    queue = queue_of(state)
+    case = _without_listener(queue.cases[e.key], e.position)
+    called_at = case.receive_at(e.position).called_at or e.at
+    case = _with_receive(case, e.position, Receive(called_at, e.step, e.message))
+    if not e.message:
+        return _with_cases(state, case)
+    # A chat is one stage for weeks, so a message counts as progress.
+    case = _without_stale_calls(case, after=e.position)._replace(losses=0)
+    message = queue.cases[e.message]._replace(state="done", received_by=e.key, ended_at=e.at)
+    return _with_cases(state, case, message)
+
+
+def _without_stale_calls(case: CaseRecord, *, after: int) -> CaseRecord:
+    """After a retry, a message may come in place of a silence. The calls that follow are then new ones."""
+    waiting = {listener.position for listener in case.listeners}
+    for position in range(after + 1, len(case.receives)):
+        if not case.receives[position].step and position not in waiting:
+            case = _with_receive(case, position, Receive())
+    return case
+
+
+def without_silences(case: CaseRecord, forgotten: Collection[str]) -> tuple[Receive, ...]:
+    """Return what a retried case has received, without the silences of some steps. Later messages move up."""
+    kept = tuple(each for each in case.receives if each.step and each.step not in forgotten)
+    if kept != case.receives[: len(kept)]:  # the code takes another way from there
+        return kept
+    return (*kept, *(replace(each, step="") for each in case.receives[len(kept) :]))
+
+
+def _deadlines_passed(state: RunState, e: ev.DeadlinesPassed) -> RunState:
+    _, queue = queue_of(state).without_deadlines(e.until)
+    return state._replace(queue=queue)
+
+
+GROUPS: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.CaseListens: _case_listens,
+    ev.ListenerLeft: _listener_left,
+    ev.CaseReceived: _case_received,
+    ev.DeadlinesPassed: _deadlines_passed,
+}

@@ -1,0 +1,62 @@
+"""The rules of groups: whose turn it is, which message comes next, and when a case that listens can go on.
+
+The cases of a group that are neither done nor cancelled form its *line*, in the order of their arrival. Only the first
+of a line runs. The others wait *behind* it, and it can take them as messages. See `steps.receives` for that step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord, Listener
+
+from .state import QueueState
+from .table import queue_of
+
+
+def case_ahead(queue: QueueState, case: CaseRecord) -> CaseRecord | None:
+    """Return the case whose turn it is, if this one waits behind it."""
+    return queue.cases[queue.lines[case.group][0]] if case.is_behind else None
+
+
+def waiting_messages(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
+    """Yield the cases that wait behind the first of a line, the oldest first."""
+    line = queue.lines.get(case.group, ())
+    for key in line:
+        if key != case.key and not queue.cases[key].leases:
+            yield queue.cases[key]
+
+
+def earlier_cases(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
+    """Yield the cases of its group that have arrived before a case, the latest first. Some may be small rows."""
+    earlier = queue.case(case.previous)
+    while earlier is not None:
+        yield earlier
+        earlier = queue.case(earlier.previous)
+
+
+def later_cases(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
+    """Yield the cases of its group that have arrived after a case, the latest first. Some may be small rows."""
+    later = queue.case(queue.latest.get(case.group, ""))
+    while later is not None and later.number > case.number:
+        yield later
+        later = queue.case(later.previous)
+
+
+def has_passed(state: RunState, due: int | None, now: float) -> bool:
+    """Whether a deadline has passed. With a source node, that takes a poll since then: a reply may be waiting there."""
+    return due is not None and due / 1000 <= silent_until(state, now)
+
+
+def silent_until(state: RunState, now: float) -> float:
+    """Return the time until which the queue is sure to have all messages."""
+    queue = queue_of(state)
+    return queue.polls.read_from if queue.terms.source in state.dag else now
+
+
+def ready_listeners(state: RunState, case: CaseRecord, now: float) -> list[Listener]:
+    """Return those calls of `receive` in a case that would now get a message or a silence."""
+    if case.listeners and any(waiting_messages(queue_of(state), case)):
+        return list(case.listeners)
+    return [listener for listener in case.listeners if has_passed(state, listener.due, now)]

@@ -1,0 +1,68 @@
+"""The worker's side of `ctx.receive`: it announces the step, waits in place, and reads the message."""
+
+from __future__ import annotations
+
+import json
+from datetime import timedelta
+from decimal import Decimal
+from numbers import Real
+from typing import Any
+
+from hexdag_lab.core.base.errors import NotAllowed, SchemaError
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.runs.cases import NO_GROUPS
+from hexdag_lab.model_calls.exchange import wait
+from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.serialization import stored
+
+from .scope import StepScope
+
+MAX_DAYS = 3650
+RECEIVE = "receive"
+
+
+def checked_seconds(seconds: object) -> float | None:
+    """Return how long a call waits; None for no limit. Raises `SchemaError`."""
+    if seconds is None:
+        return None
+    if isinstance(seconds, timedelta):
+        seconds = seconds.total_seconds()
+    if not isinstance(seconds, Real | Decimal) or isinstance(seconds, bool) or seconds != seconds:
+        raise SchemaError(f"receive takes a number of seconds or a timedelta, not {brief(seconds)}")
+    if seconds < 0:
+        raise SchemaError(f"receive cannot wait for {brief(seconds)} seconds; give 0 to look without waiting")
+    if not seconds <= timedelta(days=MAX_DAYS).total_seconds():
+        raise SchemaError(f"receive waits for at most {MAX_DAYS:,} days; leave out seconds to wait without a limit")
+    return float(seconds)
+
+
+def receive(scope: StepScope, seconds: float | None) -> Any:
+    """Return the next message of the scope's case, or None after some seconds."""
+    scope.raise_if_ended()
+    if scope.outer is not None:  # a replay of the tool would skip the call, and so lose its message
+        fix = "mark only the sending with @hx.tool, and call receive after it, in an unmarked function"
+        scope.fail(NotAllowed(f"the tool {scope.tool} cannot call receive", rule="step", fix=fix))
+    calls = scope.calls
+    if calls is None or calls.place is None or not calls.place.stage:
+        scope.fail(NotAllowed(f"receive has no messages: {NO_GROUPS}", rule="step"))
+    if scope.is_over:
+        raise NotAllowed("a thread cannot receive after its stage has ended", rule="step", fix="join it first")
+
+    number = calls.take_count(RECEIVE, key_of=str)
+    arguments = json.dumps({} if seconds is None else {"seconds": seconds})
+    ticket = scope.announce(kind="receive", name=RECEIVE, number=number, seconds=seconds, arguments=arguments)
+    try:
+        grant = wait(ticket.decision)
+        scope.obey(grant, "receive has no messages")
+    except BaseException:
+        calls.free_count(RECEIVE, number)  # if it has got a message after all, the next call reads that
+        scope.abandon(ticket)
+        raise
+    scope.close(ticket)
+    calls.receives = max(calls.receives, number + 1)
+
+    assert grant.outcome is not None
+    value = grant.outcome.value
+    assert value is not None
+    with made_of(scope.attempt.classes):  # a large value has several blobs
+        return stored.read(value, lambda blob: calls.attempt.link.fetch(value._replace(sha256=blob)))
