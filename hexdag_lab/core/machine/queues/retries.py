@@ -53,8 +53,8 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     old = min(removed)
     new = min(acting)
     text = (
-        f"retrying case {case.key!r} could act twice: it has already run {old}, a stage with effects=True that is "
-        f"gone now, and the new stage {new} may do the same again"
+        f"retrying case {case.key!r} could act twice: it has finished {old}, a stage with effects=True that is "
+        f"gone now, and the new stage {new} may repeat its effects"
     )
     fix = f"name that stage {old} again, and retry; or, to run all stages once more, add the case under a new key"
     return Refused(text, rule="case-state", fix=fix)
