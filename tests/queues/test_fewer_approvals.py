@@ -103,6 +103,17 @@ def test_a_raised_limit_begins_every_card_with_the_payments_that_lose_their_vote
     assert "larger" not in for_agent
 
 
+def test_the_cases_with_a_vote_join_the_drawn_ones_but_not_the_verdict(payables):
+    payables.open(over(4200))
+    payables.desk.add({f"plain {number}": 100 for number in range(20)})
+    payables.desk.wait(PATIENCE)
+    payables.paid = lines(payables.book)
+    payables.propose(over(10_000)).test(cases=2).wait()
+    assert payables.shifts == {"huge": "loses", "larger": "loses"}
+    cases = summary_of(payables.desk.state, payables.change.id).cases
+    assert sum(case.role == "drawn" for case in cases) == 2
+
+
 def test_a_lowered_limit_counts_the_calls_that_gain_a_vote(payables):
     payables.open(over(1000))
     payables.propose(over(100)).test().wait()

@@ -72,6 +72,11 @@ class ProposedCall:
         return call_text(self.name, self.arguments)
 
 
+def call_id(run: str, number: int) -> str:
+    """Return the id of the proposal for a run's call that needs a vote. They are numbered from 1."""
+    return f"{run}/t{number}"
+
+
 def only_by_its_node(proposal: str, what: str) -> Refused:
     """Return the refusal to treat a call like a change. `what` cannot be done with it: "renewed"."""
     text = f"{proposal} is a call of a tool, which only its node can make, so it cannot be {what}"

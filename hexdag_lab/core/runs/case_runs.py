@@ -11,7 +11,8 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from .action_diff import ActionCall
 
 CaseSide = Literal["current", "proposed"]
-#: Why a case is in a test: its rating, or chance. A "shown" one is unrated, but the proposer has seen it.
+#: Why a case is in a test: its rating, or chance. A "shown" one is unrated, but not drawn by chance:
+#: the proposer has seen it, or it has a vote that the proposal may take away.
 CaseRole = Literal["bad", "good", "drawn", "shown"]
 
 named_fields(ActionCall)

@@ -16,6 +16,7 @@ from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.trials.trials import refusal_to_try
+from hexdag_lab.core.proposals.tool_call import call_id
 from hexdag_lab.core.runs.case_runs import CaseRole
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE
@@ -25,6 +26,8 @@ from .results import criteria_of, test_of, why_outdated
 from .state import PastCase, PastCaseTest
 
 MIN_LIMIT = Fraction(5)  #: dollars, since the proposal may bring the queue's first model, or a more expensive one
+MAX_VOTED = 30  #: cases that join a test because a call of theirs had a vote
+MAX_SEARCHED = 1000  #: of the latest calls, among which those are found
 
 
 def start_test(step: Step, m: ms.TryOut) -> None:
@@ -64,7 +67,7 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
     """Return the rated cases, those that a test has already, and others until `count` are unrated.
 
     A revision may be fitted to the cases of its earlier tests, so these are drawn last. Those that were broken
-    are always included."""
+    are always included. So are cases with a vote that the proposal may take away, since a draw would miss rare ones."""
     queue = queue_of(state)
     roles: dict[str, CaseRole] = {key: rating.value for key, rating in queue.ratings.items()}
     earlier = list(_cases_of_earlier_revisions(state, proposal))
@@ -73,13 +76,27 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
     known = {case.key for case in earlier if tally_case(case.to_comparison()).status == "broken"}
     if (test := _valid_test(state, proposal)) is not None:
         known.update(test.cases)
+        shown.update(key for key, case in test.cases.items() if case.role == "shown")
     unrated = sorted(known - roles.keys())
     keys = sorted(_shuffled_keys(state), key=shown.__contains__)
     others = (key for key in keys if key not in roles and key not in known and _was_handled(queue.case(key)))
     unrated += islice(others, min(max(0, count - len(unrated)), queue.total))
     for key in unrated:
         roles[key] = "shown" if key in shown else "drawn"
+    for key in _cases_with_votes(state, proposal)[: min(count, MAX_VOTED)]:
+        roles.setdefault(key, "shown")  # it is not drawn by chance, so it stays out of the verdict
     return roles
+
+
+def _cases_with_votes(state: RunState, proposal: str) -> list[str]:
+    """Return the done cases with a vote on a tool whose `approve=` a proposal touches, the latest first."""
+    tools = {change.tool for change in state.proposals[proposal].approval_changes}
+    if not tools:
+        return []
+    numbers = range(state.tools.opened, 0, -1)[:MAX_SEARCHED]
+    votes = filter(None, (state.proposals.get(call_id(state.run, number)) for number in numbers))
+    keys = dict.fromkeys(str(vote.call.item) for vote in votes if vote.call is not None and vote.call.name in tools)
+    return [key for key in keys if _was_handled(queue_of(state).case(key))]
 
 
 def cases_to_run(state: RunState, proposal: str, count: int) -> dict[str, CaseRole]:

@@ -48,12 +48,14 @@ def approval_alert(state: RunState, proposal: Proposal) -> Alert | None:
 
 def describe_change(change: ApprovalChange) -> str:
     if change.kind == "removed":
-        return f"It removes the approve= of {change.tool}, or the whole tool."
+        return f"The proposal removes the approve= of {change.tool}, or the whole tool."
     if change.kind == "added":
-        return f"It gives {change.tool} an approve=."
+        return f"The proposal gives {change.tool} an approve=."
     if change.names:
-        return f"It changes {listed(change.names, most=MAX_NAMES)}, which the approve= of {change.tool} reads."
-    return f"It changes the approve= of {change.tool}, or what that reads."
+        return (
+            f"The proposal changes {listed(change.names, most=MAX_NAMES)}, which the approve= of {change.tool} reads."
+        )
+    return f"The proposal changes the approve= of {change.tool}, or what that reads."
 
 
 def _describe_shifts(shifted: Sequence[VotedCall]) -> Iterator[str]:

@@ -7,7 +7,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.proposals.tool_call import ProposedCall, call_id
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
 from hexdag_lab.core.votes.policies.presets import pair, solo
@@ -20,7 +20,7 @@ def open_tool_vote(step: Step, call: ProposedCall) -> str:
     """Open the vote on a call, and return the id of its proposal."""
     state = step.state
     number = state.tools.opened + 1
-    while (id_ := f"{state.run}/t{number}") in state.proposals:
+    while (id_ := call_id(state.run, number)) in state.proposals:
         number += 1
     proposal = Proposal(
         id=id_,
