@@ -48,7 +48,7 @@ class UndoneSettings:
 
         def say_after_warnings(message: Any) -> None:
             if self._readers and type(message) in ends:
-                function = " or ".join(stage.name for stage in task.stages) or task.label
+                function = " or ".join(stage.task.node for stage in task.stages) or task.label
                 for notice in self._compare(function):
                     say(notice)
             say(message)
