@@ -168,3 +168,28 @@ def test_a_request_below_names_the_renamed_key(lab, book):
     run.wait_for_inbox(PATIENCE)
     change(run, "checked", owed={"x": 1, "y": 90})[-1].answer(ME, "same cases")
     assert ([call.step.item for call in run.wait_for_inbox(PATIENCE)], lines(book)) == (["y"], ["1"])
+
+
+@hx.node(each="people")
+def letters(who, greeting="Hi"):
+    return f"{greeting} {who}"
+
+
+@hx.node(each="letters")
+def post(letter, book, is_live=True, edits=0):
+    return pay(book, letter) if is_live else letter
+
+
+@pytest.mark.parametrize("is_forked", [False, True])
+def test_new_items_that_first_ran_without_acting_are_still_asked_about(lab, book, is_forked):
+    run = start(lab, letters, post, people=["ann", "bob"], book=book)
+    result(run, "post")
+    assert not change(run, "post", is_live=False)
+    assert not change(run, "letters", greeting="Dear")
+    assert not change(run, "post", edits=1)
+    run = run.fork() if is_forked else run
+    (question,) = change(run, "post", is_live=True)
+    assert len(lines(book)) == 2
+    question.answer(ME, "yes")
+    result(run, "post")
+    assert len(lines(book)) == 4

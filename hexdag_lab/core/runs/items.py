@@ -106,6 +106,7 @@ class ItemReport:
         names_keys: With `total`, whether its outcomes name the keys of a dict, as they do after release 0.7.
         absent: With `total`, the scopes with open requests that it will not run.
         returned: With `total`, the released items that it has again.
+        replaced: With `total`, the gone items that have acted, if new ones may be the same cases.
     """
 
     total: int | None = None
@@ -121,6 +122,7 @@ class ItemReport:
     names_keys: bool = False
     absent: tuple[str, ...] = ()
     returned: tuple[str, ...] = ()
+    replaced: tuple[str, ...] = ()
 
     @property
     def full_answer(self) -> int:

@@ -268,6 +268,7 @@ class EarlierSteps(NamedTuple):
         contents: The scope of each item with steps, and what identifies its value, in the order of their starts.
         renamed: By the id of a renamed key, the scope of its item.
         former_rows: With `acted_below`, the rows of its items in earlier versions, which outlast their results.
+        replaced: As in the latest `ItemReport` that has a total.
     """
 
     saved: frozenset[str] = frozenset()
@@ -279,6 +280,7 @@ class EarlierSteps(NamedTuple):
     contents: tuple[tuple[str, str], ...] = ()
     renamed: FrozenDict[str] = FrozenDict()
     former_rows: tuple[Kept, ...] = ()
+    replaced: frozenset[str] = frozenset()
 
 
 @lru_cache(maxsize=4096)

@@ -127,7 +127,7 @@ class MapAttempt:
             acted = steps.acted | steps.acted_below
             if task.effects:  # each item that has run may have acted
                 acted |= frozenset(filter(is_keyed_scope, contents)) - steps.released
-            self._steps.gone_items = find_gone(self._items, earlier, steps.acted)
+            self._steps.gone_items = find_gone(self._items, earlier, steps)
             if steps.acted_below.difference(item.scope for item in self._items):
                 contents = former_contents(steps.former_rows, world.fetch) | contents
             self._renames = find_renames(self._items, contents, acted)
@@ -362,6 +362,7 @@ class MapAttempt:
             names_keys=True,
             absent=tuple(sorted(earlier.asking.difference(to_run))),
             returned=tuple(item.scope for item in self._items if item.scope in earlier.released),
+            replaced=self._steps.gone_items,
         )
 
     def _stored(self, kept: Kept) -> Kept:

@@ -81,11 +81,12 @@ def find_renames(items: list[MapItem], contents: Mapping[str, str], acted: Conta
     return renames
 
 
-def find_gone(items: list[MapItem], finished: Container[str], acted: frozenset[str]) -> tuple[str, ...]:
+def find_gone(items: list[MapItem], finished: Container[str], steps: EarlierSteps) -> tuple[str, ...]:
     """Return the items that have acted and are gone, if there are new ones that could be the same cases."""
-    gone = acted.difference(item.scope for item in items)
+    gone = steps.acted.difference(item.scope for item in items)
     if items and items[0].is_keyed:  # among keys, a new one is a new case
         gone = frozenset(scope for scope in gone if not is_keyed_scope(scope))
-    if gone and any(item.scope not in acted and item.outcome_id not in finished for item in items):
+    if gone and any(item.scope not in steps.acted and item.outcome_id not in finished for item in items):
         return tuple(sorted(gone))
-    return ()
+    # The new items may have got their results without an action, as with sending turned off. Nobody was asked then.
+    return tuple(sorted(gone & steps.replaced))

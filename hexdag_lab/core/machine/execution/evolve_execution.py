@@ -30,6 +30,8 @@ def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
 
 
 def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
+    if e.report.total is not None and (e.report.replaced or state.steps.of_node(e.node).replaced):
+        state = state._replace(steps=state.steps.with_node(e.node, replaced=frozenset(e.report.replaced)))
     rec = state.nodes[e.node]
     items = rec.items.after(e.report, e.allowed)
     if items.scope != rec.items.scope:

@@ -25,6 +25,7 @@ def earlier_steps(state: RunState, node: str) -> EarlierSteps | None:
         contents=_contents(state, node),
         renamed=steps.renamed,
         former_rows=_former_rows(state, node, acted_below),
+        replaced=steps.replaced,
     )
 
 

@@ -206,6 +206,7 @@ class NodeSteps(NamedTuple):
         marked: The names of the tools that it has announced.
         unmarked: The other tools that its models have asked for, with the seq of the event that has shown that.
         renamed: By the id of a dict's key, the scope of its item, if that is not the id itself.
+        replaced: The gone items that have acted, and in whose place new ones have come.
     """
 
     scopes: PackedMap[ScopeRecord] = PackedMap()
@@ -218,6 +219,7 @@ class NodeSteps(NamedTuple):
     unmarked: FrozenDict[int] = FrozenDict()
     renamed: FrozenDict[str] = FrozenDict()
     match: CaseMatch | None = None
+    replaced: frozenset[str] = frozenset()
 
 
 NEW_NODE = NodeSteps()
