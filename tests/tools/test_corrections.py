@@ -130,7 +130,7 @@ def test_bad_values_are_refused_and_the_vote_stays_open(lab, monkeypatch):
         "count": ["4", 4.5, 4.0, True, None, 11, float("nan"), object()],
         "speed": ["warp"],
         "tags": ["a", [1]],
-        "day": ["2026-01-02"],
+        "day": ["2026-02-30", "2.1.2026", 20260102],
         "code": ["b"],
         "password": ["other"],
         "remark": [5, "it is <hidden>", "postgres://ann:hunter2hunter2@db", "correcthorse42battery", "x " * 60_000],

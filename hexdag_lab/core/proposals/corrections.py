@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from datetime import datetime
 from typing import Any
+
+from pydantic_core import to_jsonable_python
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.field_types import brief, encodable
 from hexdag_lab.core.base.secrets import HIDDEN, masked_text
-from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS
 
 from .tool_call import ProposedCall
+from .value_check import find_fault
 
-MAX_FAULT = 200  #: characters, because a fault quotes the value
 EXAMPLE = 'arguments={"amount": 450}'
 
 
 def editable_arguments(call: ProposedCall) -> dict[str, dict[str, Any]]:
-    """Return the JSON schema of each argument that has a plain value, and no secret."""
+    """Return the JSON schema of each argument that can be corrected."""
     return dict(json.loads(call.editable or "{}"))
 
 
@@ -27,14 +29,14 @@ def typed_value(call: ProposedCall, name: str, text: str) -> Any:
     """Return what a person means by the text of a field: 450 for an amount, but "450" for an order's number."""
     schema = editable_arguments(call).get(name, {})
     is_text = isinstance(json.loads(call.arguments or "{}").get(name), str)
-    takes_text = not _fault(schema, text)
+    takes_text = not find_fault(schema, text)
     if is_text and takes_text:
         return text
     try:
         value = json.loads(text)
     except (ValueError, RecursionError):
         return text
-    return text if takes_text and _fault(schema, value) else value
+    return text if takes_text and find_fault(schema, value) else value
 
 
 def changed_arguments(call: ProposedCall, arguments: object) -> str:
@@ -52,11 +54,19 @@ def changed_arguments(call: ProposedCall, arguments: object) -> str:
 
 def _as_json(name: str, value: Any) -> Any:
     try:
-        text = json.dumps(value, allow_nan=False, ensure_ascii=False, default=lambda number: number.item())  # NumPy's
+        text = json.dumps(value, allow_nan=False, ensure_ascii=False, default=_as_plain)
     except (TypeError, ValueError, AttributeError, RecursionError):
-        fix = "give a text, a finite number, True, False, None, or a list or dict of these"
-        raise _refusal(f"{name} needs a plain value, not {brief(value)}", fix) from None
+        fix = "give a text, a finite number, a date, an enum or a model, or a list or dict of these"
+        raise _refusal(f"{name} needs a value that JSON can hold, not {brief(value)}", fix) from None
     return json.loads(encodable(text))
+
+
+def _as_plain(value: Any) -> Any:
+    if hasattr(value, "get_secret_value"):
+        return HIDDEN
+    if isinstance(value, datetime):  # as the call's own arguments are shown, or an equal one would count as changed
+        return str(value)
+    return to_jsonable_python(value, by_alias=False, fallback=lambda number: number.item())  # NumPy's
 
 
 def _is_equal(one: Any, other: Any) -> bool:
@@ -84,33 +94,16 @@ def _refusals(call: ProposedCall, values: dict[str, Any]) -> Iterator[Refused]:
         elif HIDDEN in json.dumps(proposed[name]):
             yield _refusal(f"{name} has a masked secret, so it cannot be edited", others)
         elif name not in schemas:
-            yield _refusal(f"{name} cannot be edited, because its value or its annotation is not plain", others)
+            yield _refusal(f"{name} cannot be edited, because its value cannot be read from JSON as it is", others)
         elif HIDDEN in masked_text(json.dumps({name: value}, ensure_ascii=False)):
             yield secret_in_correction(name)
-        elif fault := _fault(schemas[name], value):
+        elif fault := find_fault(schemas[name], value):
             yield _refusal(f"{call.name} cannot take this {name}: {fault}", "correct the value, and vote again")
 
 
 def secret_in_correction(what: str) -> Refused:
     text = f"there is a secret or its mask in the new {what}, and a vote is stored as plain text"
     return _refusal(text, "leave the secret out, or reject the call")
-
-
-def _fault(schema: dict[str, Any], value: Any) -> str:
-    from jsonschema import Draft202012Validator, validators  # imported here because it takes 50 ms
-    from referencing import Registry
-
-    # For JSON, 450.0 is an integer. For the tool it is not.
-    types = Draft202012Validator.TYPE_CHECKER.redefine("integer", lambda _, number: type(number) is int)
-    validator = validators.extend(Draft202012Validator, type_checker=types)
-    try:
-        error = next(validator(schema, registry=Registry()).iter_errors(value), None)
-    except Exception as broken:  # the schema comes from a node, and may have a pattern that Python cannot read
-        return f"its annotation cannot be checked ({type(broken).__name__})"
-    if error is None:
-        return ""
-    first = error.context[0] if error.context else error  # of a union
-    return shortened(first.message, MAX_FAULT)
 
 
 def _refusal(text: str, fix: str) -> Refused:

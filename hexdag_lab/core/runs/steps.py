@@ -96,11 +96,15 @@ class StepIntent:
         fixed_code: Identifies its code without the globals that it assigns, or the data in which it looks things up.
         settings: For a call that needs a vote, identifies the plain values that its tool reads besides constants.
         editable: As in `ProposedCall`, like `has_edited`. Only that keeps them in the journal.
-        may_take_note: Whether the tool's result can tell a model of a correction.
+        unfit_correction: Why the tool has not taken an approver's values, so that a person is asked again.
         correction: What an approver has changed. The lab adds it; `key`, `digest` and `arguments` stay as proposed.
         approve_error: In a dry run, the type of what its tool's `approve=` has raised.
         seconds: How long a call of `receive` waits; None for no limit. `number` counts such calls in its pass.
         message: The key of the case that such a call has got; empty for a silence. The lab adds it.
+        steady_subject: Like `subject`, but without what differs in a retry, such as a balance or a process id.
+        has_drifted: Whether the lab has given it the key of a call with another `subject`.
+        drawn_fields: The fields of `injected` with values that the pass has drawn, each with an id of the rest.
+        changed_fields: Those that have differed from what a request has shown. `changing_fields` have done so twice.
     """
 
     id: str
@@ -135,11 +139,16 @@ class StepIntent:
     settings: str = ""
     editable: str = ""
     has_edited: bool = False
-    may_take_note: bool = False
+    unfit_correction: str = ""
     correction: Correction | None = None
     approve_error: str = ""
     seconds: float | None = None
     message: str = ""
+    steady_subject: str = ""
+    has_drifted: bool = False
+    drawn_fields: tuple[tuple[str, str], ...] = ()
+    changed_fields: tuple[str, ...] = ()
+    changing_fields: tuple[str, ...] = ()
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)
@@ -158,7 +167,8 @@ class StepIntent:
             return bool(self.place.item == other.place.item)
         if self.params and other.params and self.params != other.params:
             return False
-        if self.subject and other.subject and not self.has_subject_of(other) and not self.is_keyed:
+        has_other_subject = self.subject and other.subject and not self.has_subject_of(other)
+        if has_other_subject and not (self.is_keyed or self.has_drifted):
             return False
         has_same_key = bool(self.shared_inputs) and self.shared_inputs == other.shared_inputs
         return self.inputs == other.inputs or has_same_key
@@ -236,8 +246,9 @@ class StepGrant(NamedTuple):
             "park" until a `Wake`, or announce the step "again" soon. "suspend": end the attempt with its question.
             "refuse": fail the scope. "stop": the attempt was replaced.
         call: The idempotency key of an action that is to run.
-        why: The reason to refuse or to stop. For a replay, what the user should know about it.
+        why: The reason to refuse or to stop. For a replay or a run, what the user should know about it.
         correction: What an approver has changed in the action that runs or is replayed.
+        is_approved: Whether an action runs because of a yes. `changed_fields` is then as in `StepIntent`.
     """
 
     kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop"]
@@ -246,6 +257,8 @@ class StepGrant(NamedTuple):
     call: str = ""
     why: str = ""
     correction: Correction | None = None
+    is_approved: bool = False
+    changed_fields: tuple[str, ...] = ()
 
 
 class Wake(NamedTuple):

@@ -38,6 +38,7 @@ from hexdag_lab.core.machine.proposals.tool_voters import visible_to
 from hexdag_lab.core.machine.queues.table import is_stage, queue_of
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.steps.announced import is_decided
+from hexdag_lab.core.machine.steps.shown_data import waiting_intent
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
 from hexdag_lab.core.runs.budget import Budget
@@ -238,6 +239,8 @@ class ProposalView:
         if call is None:
             return None
         step = proposed_step(call)
+        if call.injected and (waiting := waiting_intent(self._state, self._proposal.id)) is not None:
+            step = replace(step, changing=waiting.changing_fields)
         correction = self._proposal.correction
         if correction is None:
             return step

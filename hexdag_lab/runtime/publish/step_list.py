@@ -42,6 +42,7 @@ class RecordedStep:
         proposed_arguments: What its caller has asked for, if the action ran with other `arguments`; else None. An
             approver has corrected it, or it got the result of an earlier call.
         corrected_by: Who has corrected its arguments; empty if nobody has.
+        changing: The fields of `injected` that have differed twice from its requests, so that no yes covers them.
     """
 
     node: str
@@ -69,6 +70,7 @@ class RecordedStep:
     injected: dict[str, Any] = field(default_factory=dict)
     proposed_arguments: dict[str, Any] | None = None
     corrected_by: str = ""
+    changing: tuple[str, ...] = ()
 
     @property
     def is_estimate(self) -> bool:
@@ -97,6 +99,8 @@ class RecordedStep:
             parts.append("not recorded")
         if self.corrected_by:
             parts.append(f"corrected by {self.corrected_by}")
+        if self.changing:
+            parts.append(f"changing: {', '.join(self.changing)}")
         if self.approved_by:
             verb = "answered" if self.kind == "question" else "approved"
             parts.append(f"{verb} by {', '.join(self.approved_by)}")

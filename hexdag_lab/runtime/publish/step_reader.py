@@ -126,6 +126,7 @@ class StepReader:
             else json.loads(intent.arguments),
             corrected_by="" if intent.correction is None else intent.correction.by,
             injected={} if why else json.loads(intent.injected or "{}"),
+            changing=() if why else intent.changing_fields,
             replayed=entry.is_replay,
             seconds=0.0 if outcome is None or entry.is_replay else outcome.seconds,
             approved_by=entry.approved_by,

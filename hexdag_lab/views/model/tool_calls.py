@@ -17,6 +17,7 @@ from hexdag_lab.core.machine.proposals.tool_voters import is_left_to_agents, vis
 from hexdag_lab.core.machine.proposals.tool_votes import approvers
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import ProposedCall
@@ -162,6 +163,8 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
         why_no_edit = visible(str(why_not_editable(state, proposal, viewer) or ""))
     why_person = call.needs_person if electorate is None else electorate.needs_person
     warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
+    if call.injected:
+        warnings += notes_on_changes(state, proposal.id)
     if call.earlier_run:
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {

@@ -4,21 +4,32 @@ from __future__ import annotations
 
 import inspect
 import json
-import typing
-from collections.abc import Callable, Mapping, Sequence
-from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, Union, get_args, get_origin
+from collections.abc import Callable
+from typing import Annotated, Any
+
+from pydantic_core import ValidationError
 
 from hexdag_lab.core.base.secrets import HIDDEN
 from hexdag_lab.core.runs.correction import Correction
 
+from .argument_types import (
+    JSON_TYPES,
+    UNDECLARED,
+    UNKNOWN,
+    evaluate_annotation,
+    has_validator,
+    is_plain_type,
+    json_schema,
+    read_json,
+)
+from .arguments import describe
 from .bound_call import BoundCall
+from .outcomes import error_line
+from .result_forms import add_in_kind, add_to_content
 
-_JSON_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", list: "array", dict: "object"}
-_UNIONS = (Union, UnionType)
-_UNDECLARED = (inspect.Parameter.empty, Any, object)
-_ORDERS_TO_FRAMEWORK = ("Command", "ToolReturn")  # results that a model does not read as they are
-_UNKNOWN = object()  # an annotation that cannot be evaluated
+
+class UnfitCorrection(Exception):
+    """A validator of the user's has refused an approver's value. The lab, which runs none, had taken it."""
 
 
 def editable_schemas(call: BoundCall, shown: str) -> str:
@@ -26,103 +37,104 @@ def editable_schemas(call: BoundCall, shown: str) -> str:
     as_shown = json.loads(shown)
     schemas = {}
     for name, value in call.shown_arguments().items():
-        if not _is_plain(value, as_shown.get(name)):
-            continue
-        if name in call.schemas:
-            schemas[name] = call.schemas[name]
-        elif (schema := _schema_of(call.function, call.parameter_of(name), value)) is not None:
+        is_masked = HIDDEN in json.dumps(as_shown.get(name))
+        if name in as_shown and not is_masked and (schema := _schema_of(call, name, value)) is not None:
             schemas[name] = schema
     return json.dumps(schemas) if schemas else ""
 
 
-def _is_plain(value: Any, shown: Any) -> bool:
-    """Whether JSON has a value just as it is: no object, no tuple, and nothing masked."""
-    if type(value) is not type(shown):
-        return False
-    if isinstance(value, dict):
-        return value.keys() == shown.keys() and all(_is_plain(value[key], shown[key]) for key in shown)
-    if isinstance(value, list):
-        return all(map(_is_plain, value, shown))
-    return not (isinstance(shown, str) and HIDDEN in shown)
+def _is_plain(value: Any) -> bool:
+    """Whether JSON has a value just as it is: no object, and no tuple."""
+    if type(value) is dict:
+        return all(type(key) is str and _is_plain(part) for key, part in value.items())
+    if type(value) is list:
+        return all(map(_is_plain, value))
+    return value is None or (type(value) in JSON_TYPES and describe(value) == value)
 
 
-def _schema_of(function: Callable[..., Any], parameter: inspect.Parameter | None, value: Any) -> dict[str, Any] | None:
-    if parameter is None:
-        return _schema_like(value)
-    annotation = _evaluate_annotation(function, parameter.annotation)
-    if annotation in _UNDECLARED:
-        return _schema_like(value)
-    if type(parameter.default).__name__ == "FieldInfo":  # amount: int = Field(le=1000)
-        annotation = Annotated[annotation, parameter.default]
-    if type(annotation) is type and annotation in _JSON_TYPES:
-        return {"type": _JSON_TYPES[annotation]}
-    if not _is_plain_type(annotation):
+def _type_of(call: BoundCall, name: str, value: Any) -> Any:
+    """Return the annotation of an argument. Without one, an object keeps its class."""
+    parameter = call.parameter_of(name)
+    annotation = Any if parameter is None else evaluate_annotation(call.function, parameter.annotation, value)
+    if annotation is UNKNOWN or annotation in UNDECLARED:
+        return annotation if _is_plain(value) else type(value)
+    if parameter is not None and type(parameter.default).__name__ == "FieldInfo":  # amount: int = Field(le=1000)
+        return Annotated[annotation, parameter.default]
+    return annotation
+
+
+def _schema_of(call: BoundCall, name: str, value: Any) -> dict[str, Any] | None:
+    if name in call.schemas and _is_plain(value):
+        return dict(call.schemas[name])
+    annotation = _type_of(call, name, value)
+    if annotation is UNKNOWN or has_validator(annotation):
         return None
-    from pydantic import TypeAdapter  # most tools do without it, and it is slow to load
+    takes_json = _is_plain(value) and is_plain_type(annotation)
+    if takes_json and (schema := _schema_in_framework(call, name)) is not None:
+        return schema
+    if annotation in UNDECLARED:
+        return _schema_like(value)
+    return json_schema(annotation) if _is_plain(value) or _survives_json(annotation, value) else None
 
+
+def _schema_in_framework(call: BoundCall, name: str) -> dict[str, Any] | None:
+    """The Agents SDK's tool takes JSON, and converts it for the function inside, whose annotation says more."""
+    function = inspect.unwrap(call.function)
+    annotation = evaluate_annotation(function, getattr(function, "__annotations__", {}).get(name, Any))
+    if annotation is UNKNOWN or is_plain_type(annotation):
+        return None
+    return json_schema(annotation)
+
+
+def _survives_json(annotation: Any, value: Any) -> bool:
+    """The decimals in a bare `dict` would come back as texts."""
     try:
-        return TypeAdapter(annotation).json_schema()
-    except Exception:  # an annotation can hold anything
-        return None
+        return bool(read_json(annotation, describe(value)) == value)
+    except Exception:  # it runs the user's validators, and compares any objects
+        return False
 
 
 def _schema_like(value: Any) -> dict[str, Any]:
     """Without an annotation, a text stays a text, and a number a number."""
     if value is None:
         return {}
-    return {"type": "number" if type(value) is int else _JSON_TYPES[type(value)]}
+    return {"type": "number" if type(value) is int else JSON_TYPES[type(value)]}
 
 
-def _evaluate_annotation(function: Callable[..., Any], annotation: Any) -> Any:
-    if not isinstance(annotation, str):
-        return annotation
-    # A pickled function has only the globals that its code reads.
-    names = vars(typing) | {"typing": typing} | getattr(inspect.unwrap(function), "__globals__", {})
-    try:
-        return eval(annotation, names)
-    except Exception:  # as for a name that is imported only for type checkers
-        return _UNKNOWN
-
-
-def _is_plain_type(annotation: Any) -> bool:
-    """Whether a schema says all about it. The controller runs no validator of the user's."""
-    origin = get_origin(annotation)
-    parts = get_args(annotation)
-    if origin is Annotated:
-        return _is_plain_type(parts[0]) and not any(hasattr(part, "func") for part in parts[1:])
-    if origin is Literal:
-        return all(_is_plain_type(type(part)) for part in parts)
-    if origin in (*_UNIONS, list, dict, Sequence, Mapping):
-        return all(map(_is_plain_type, parts))
-    return annotation in (*_JSON_TYPES, NoneType, Any)
-
-
-def may_take_note(call: BoundCall) -> bool:
-    """Whether a tool's result can tell a model of a correction, as far as its annotation says."""
-    if call.add_text is not None:
-        return not any(name in str(call.return_annotation) for name in _ORDERS_TO_FRAMEWORK)
-    declared = _evaluate_annotation(call.function, call.return_annotation)
-    kinds = get_args(declared) if get_origin(declared) in _UNIONS else (declared,)
-    return all((get_origin(kind) or kind) in (*_UNDECLARED, str, dict, None, NoneType) for kind in kinds)
+def corrected_values(call: BoundCall, correction: Correction) -> dict[str, Any]:
+    """Return an approver's values as the tool takes them, such as a `Decimal` for "12.50"."""
+    values = correction.values
+    proposed = call.shown_arguments()
+    for name, data in values.items():
+        annotation = _type_of(call, name, proposed.get(name))
+        if annotation is UNKNOWN or annotation in UNDECLARED or is_plain_type(annotation):
+            continue
+        try:
+            values[name] = read_json(annotation, data)
+        except Exception as error:  # a validator may raise anything
+            fault = error.errors()[0]["msg"] if isinstance(error, ValidationError) else error_line(error)
+            raise UnfitCorrection(f"{call.name} cannot take the {name} that {correction.by} gave it: {fault}") from None
+    return values
 
 
 def corrected_result(call: BoundCall, correction: Correction, result: Any, warn: Callable[[str], None]) -> Any:
     """Return what the caller of a corrected call gets. Raises what the tool's `edited=` raises."""
     if call.options.edited is not None:
-        return call.options.edited(result, call.shown_arguments() | correction.values)
-    if correction.tells_model:
-        note = _note_on(correction)
-        if call.add_text is not None and (noted := call.add_text(result, note)) is not None:
-            return noted
-        if result is None:
-            return note
-        if isinstance(result, str):
-            return f"{result}\n\n{note}"
-        if type(result) is dict and "correction" not in result:
-            return {**result, "correction": note}
+        return call.options.edited(result, call.shown_arguments() | corrected_values(call, correction))
+    if correction.tells_model and (noted := _with_note(call, result, _note_on(correction))) is not None:
+        return noted
     fix = "Let the tool make its result with hx.tool(edited=lambda result, arguments: …)"
     warn(f"{call.name} ran with corrected arguments, but its result could not tell its caller. {fix}")
     return result
+
+
+def _with_note(call: BoundCall, result: Any, note: str) -> Any:
+    if call.add_text is not None:
+        return call.add_text(result, note)
+    if (noted := add_in_kind(result, note)) is not None:
+        return noted
+    # A tool without annotations is called by the user's own loop, which may go on to compute with a number.
+    return None if call.return_annotation in UNDECLARED else add_to_content(result, note)
 
 
 def _note_on(correction: Correction) -> str:

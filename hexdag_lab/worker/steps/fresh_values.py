@@ -23,10 +23,13 @@ MIN_ID_LENGTH = 6  #: characters, as of `uuid4().hex[:6]`
 MAX_ID_BYTES = 64
 UUID_BYTES = 16
 CALLER_DEPTH = 3  #: frames from `_note` up to the caller of `uuid4`
+MAX_SETUP = 600  #: seconds at the start of a pass in which it may have read the time of day for its `deps`
 MAX_SEARCHED = 200  #: characters of a value; a longer one is no id
 
 _NUMBER = re.compile(r"\d+\.\d+|\d{10,}")
 _RANDOM_FRACTION = re.compile(r"0\.\d{10,}|\d\.\d{9,}e-\d+")  #: `random.random` cannot be hooked, and names nobody
+_TEMPORARY_NAME = re.compile(r"(?<=[/\\])tmp[a-z0-9_]{8}(?![a-z0-9])")  #: as `tempfile` makes them
+_TIME_OF_DAY = re.compile(r"(?<![\d:+])(\d?\d):(\d\d)(:\d\d([.,]\d+)?)?")
 _CLOCKS = (time.time, time.monotonic, time.perf_counter)
 _TICKS_PER_SECOND = (1, 1e3, 1e6, 1e9)
 
@@ -82,6 +85,19 @@ class FreshValues:
         if text == str(value):
             return value, 0
         return text, number
+
+    def blank_surroundings(self, text: str, *, may_be_id: bool) -> str:
+        """Return a text with "*" for the name of a temporary file, the present time of day and the process id."""
+        text = _TEMPORARY_NAME.sub("*", text)
+        text = _TIME_OF_DAY.sub(self._blank_time_of_day, text)
+        return text if may_be_id else re.sub(rf"(?<![\d.]){os.getpid()}(?!\d)", "*", text)
+
+    def _blank_time_of_day(self, found: re.Match[str]) -> str:
+        began, now = self._began[0], time.time()
+        moments = [*range(int(began), int(min(now, began + MAX_SETUP)), 60), now - 60, now]
+        readings = [read(moment) for moment in moments for read in (time.localtime, time.gmtime)]
+        is_present = any((each.tm_hour % 12, each.tm_min) == (int(found[1]) % 12, int(found[2])) for each in readings)
+        return "*" if is_present else found[0]
 
     def _blank_clock(self, number: re.Match[str]) -> str:
         seconds = [float(number[0]) / ticks for ticks in _TICKS_PER_SECOND]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import inspect
 import json
+import os
 import re
+import tempfile
 from collections.abc import Iterator, Mapping
 from datetime import date
 from decimal import Decimal
@@ -16,6 +18,7 @@ from uuid import UUID
 
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.dag.code.own_code import is_own
+from hexdag_lab.core.runs.injected_fields import field_name, last_words, names_case
 
 from .arguments import describe, digest_of, text_of
 from .fresh_values import FreshValues
@@ -37,8 +40,15 @@ _CHANGING_NAME = re.compile(
     re.IGNORECASE,
 )
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}\.\d+")
+#: Fields that an action may change, whatever else there is.
+_STATE_NAME = re.compile(
+    r"(^|[._])(balances?|budget|credits?|funds|left|points|quota|remaining|spent|stock|total|used)($|[._])"
+)
+_NUMBER = re.compile(r"-?\d+(\.\d+)?(e[-+]?\d+)?|true|false", re.IGNORECASE)
+_CLOCK_TEXT = re.compile(r"\d?\d:\d\d:\d\d([.,]\d+)?|20\d{6}[-_T]?\d{6}")
 
 InjectedPath = tuple[str | int, ...]
+InjectedField = tuple[InjectedPath, Any]
 
 
 class InjectedData(NamedTuple):
@@ -48,6 +58,8 @@ class InjectedData(NamedTuple):
     ids: tuple[str, ...] = ()
     subject: str = ""
     names: frozenset[tuple[InjectedPath, str]] = frozenset()
+    steady_subject: str = ""
+    drawn: tuple[tuple[str, str], ...] = ()
 
 
 class Injection(NamedTuple):
@@ -85,6 +97,7 @@ def read_injected(injections: list[Injection], secrets: list[str], fresh_values:
     fields = list(_fields(masked, ()))
     lasting = [(path, value) for path, value in fields if not _may_change(path, value)]
     subject = digest_of(sorted(lasting, key=repr))
+    drawn = _drawn_fields(fields, fresh_values)
     blanked = []
     for path, value in lasting:
         rest, draw = fresh_values.blank(value)
@@ -98,7 +111,47 @@ def read_injected(injections: list[Injection], secrets: list[str], fresh_values:
         ids=tuple(digest_of(field)[:FIELD_ID_LENGTH] for field in fields),
         subject=subject,
         names=frozenset((path, value) for path, value in lasting if isinstance(value, str) and value),
+        steady_subject=_steady_subject(blanked, fresh_values),
+        drawn=drawn,
     )
+
+
+def _drawn_fields(fields: list[InjectedField], fresh_values: FreshValues) -> tuple[tuple[str, str], ...]:
+    drawn = []
+    for path, value in fields:
+        name = field_name(path)
+        rest = fresh_values.blank_surroundings(str(fresh_values.blank(value)[0]), may_be_id=names_case(name))
+        if rest != str(value) and all(isinstance(part, str) for part in path):
+            drawn.append((name, digest_of(rest)[:FIELD_ID_LENGTH]))
+    return tuple(drawn)
+
+
+def _steady_subject(fields: list[InjectedField], fresh_values: FreshValues) -> str:
+    """Identify the data without what a retry may find changed. A number may be a customer, unless another field is."""
+    has_named_case = any(names_case(field_name(path)) and value not in ("", "*") for path, value in fields)
+    steady = []
+    for path, value in fields:
+        name = field_name(path)
+        is_id = names_case(name)
+        text = fresh_values.blank_surroundings(str(value), may_be_id=is_id)
+        if is_id:
+            steady.append((path, text))
+        elif not _is_state(name, str(value), has_named_case=has_named_case):
+            steady.append((path, _blank_by_looks(text) if has_named_case else text))
+    return digest_of(sorted(steady, key=repr))
+
+
+def _is_state(name: str, text: str, *, has_named_case: bool) -> bool:
+    if _NUMBER.fullmatch(text):
+        return has_named_case or bool(_STATE_NAME.search(name.lower()))
+    return has_named_case and last_words(name).endswith(("balance", "status"))
+
+
+def _blank_by_looks(text: str) -> str:
+    """A clock may be that of another zone, and a temporary folder may have a prefix."""
+    folder = re.escape(tempfile.gettempdir() + os.sep)
+    text = re.sub(rf"^({folder}[^/\\]*)[a-z0-9_]{{8}}(?![a-z0-9_])", r"\1*", text)
+    return _CLOCK_TEXT.sub("*", text)
 
 
 def _plain(value: Any, room: Iterator[int], depth: int) -> Any:
@@ -131,7 +184,7 @@ def _members(value: Any) -> Mapping[Any, Any]:
     return getattr(value, "__dict__", {})
 
 
-def _fields(value: Any, path: InjectedPath) -> Iterator[tuple[InjectedPath, Any]]:
+def _fields(value: Any, path: InjectedPath) -> Iterator[InjectedField]:
     if not isinstance(value, dict | list):
         yield path, value
         return

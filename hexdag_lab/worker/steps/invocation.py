@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import inspect
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import nullcontext
 from dataclasses import replace
@@ -18,8 +18,11 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from hexdag_lab.core.base.errors import HexdagError, NotAllowed, SchemaError
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.correction import Correction
-from hexdag_lab.core.runs.steps import StepGrant, StepKind, StepOutcome, StepPlace, call_text, step_key
+from hexdag_lab.core.runs.injected_fields import changing_warning, differing_fields, excused_fields, field_name
+from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepKind, StepOutcome, StepPlace, call_text, step_key
 from hexdag_lab.model_calls.exchange import wait, wait_async
 from hexdag_lab.model_calls.recorder import in_scope
 from hexdag_lab.pickling.pickler import made_of
@@ -29,10 +32,10 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
-from .corrections import corrected_result, editable_schemas, may_take_note
+from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
 from .failed_actions import with_doubt
 from .injected import InjectedData, answer_present_call, read_injected
-from .outcomes import ToolEnding, ending_of, error_line, outcome_of
+from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
 from .sent_requests import watch_requests
 from .snapshot import ArgumentSnapshot
@@ -48,7 +51,11 @@ closures_of_nodes = WeakSet[FunctionType]()
 
 
 class _ArgumentsChanged(Exception):
-    """The call is no longer the one that was approved."""
+    """The call is no longer the one that was approved. The attributes are for its next `StepIntent`."""
+
+    def __init__(self, changed_fields: Iterable[str] = (), unfit_correction: str = "") -> None:
+        self.changed_fields = tuple(sorted(changed_fields))
+        self.unfit_correction = unfit_correction
 
 
 class Invocation:
@@ -68,6 +75,7 @@ class Invocation:
         self._arguments, self._is_cut = text_of(self._identity.arguments, self._attempt.secrets)
         self._injections = call.injections()
         self._injected = self._read_injected()
+        self._change = _ArgumentsChanged()  # why it is announced in place of an approved call
         self._snapshot = ArgumentSnapshot(call.own_arguments() if self._is_action else {}, self._identity.arguments)
 
     def _read_injected(self) -> InjectedData:
@@ -103,9 +111,11 @@ class Invocation:
         number = calls.take_count(identity, partial(step_key, identity))
         try:
             ending = await self._until_decided(calls, number)
-        except _ArgumentsChanged:
+        except _ArgumentsChanged as change:
             calls.free_count(identity, number)
-            return await type(self)(self._call, self._scope, is_async=self._is_async).run()
+            renewed = type(self)(self._call, self._scope, is_async=self._is_async)
+            renewed._change = change
+            return await renewed.run()
         except BaseException:  # it has no outcome, so the caller's next try is the same call
             calls.free_count(identity, number)
             raise
@@ -120,7 +130,7 @@ class Invocation:
             grant = await self._grant_for(ticket)
             if grant.kind == "run":
                 runs += 1
-                ending, outcome = await self._run_once(calls, ticket, grant)
+                ending, outcome = await self._run_once(calls, ticket, grant, is_first_run=runs == 1)
                 if outcome.state != "unknown":
                     return self._for_caller(ending, grant.correction)
                 if self._call.options.idempotent and runs == MAX_RUNS:
@@ -155,7 +165,7 @@ class Invocation:
         return {
             "editable": editable_schemas(self._call, self._arguments),
             "has_edited": self._call.options.edited is not None,
-            "may_take_note": may_take_note(self._call),
+            "unfit_correction": self._change.unfit_correction,
         }
 
     def _is_further_pass(self, place: StepPlace | None) -> bool:
@@ -168,6 +178,7 @@ class Invocation:
 
     def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
+        needs_vote |= bool(self._change.unfit_correction or self._change.changed_fields)
         is_shown = needs_vote or calls.attempt.settings.models.text
         is_for_voters = needs_vote or (self._is_action and self._is_further_pass(calls.place))
         return self._scope.announce(
@@ -190,6 +201,9 @@ class Invocation:
             number=number,
             injected=self._injected.text if is_shown else "",
             injected_ids=self._injected.ids,
+            steady_subject="" if self._scope.root.is_keyed else self._injected.steady_subject,
+            drawn_fields=self._injected.drawn if is_shown and self._is_action else (),
+            changed_fields=self._change.changed_fields,
             settings=self._settings() if needs_vote else "",
             **(self._for_voters() if is_for_voters else {}),
         )
@@ -249,12 +263,29 @@ class Invocation:
             return self._call
         changed = [name for name in self._snapshot.changed() if not (has_key and name == SELF)]
         restored = [name for name in changed if name != SELF and self._snapshot.can_restore(name)]
-        if has_vote and (restored != changed or self._has_other_subject()):
+        if has_vote and restored != changed:
             raise _ArgumentsChanged
         return self._call.with_values(self._snapshot.lend(restored)) if restored else self._call
 
-    def _has_other_subject(self) -> bool:
-        return not self._injected.names <= self._read_injected().names
+    def _check_injected(self, shown: StepIntent, grant: StepGrant, *, is_first_run: bool) -> None:
+        """Raise if other code has changed the injected data while the call has waited."""
+        now = self._read_injected()
+        differing = {field_name(path) for path, _ in self._injected.names - now.names}
+        if is_first_run:  # later, the tool itself may have changed it
+            differing |= differing_fields(shown, replace(shown, injected=now.text, drawn_fields=now.drawn))
+        # Items may share that data, so their keys do not say whose it is by now.
+        if differing - excused_fields(grant.changed_fields, is_keyed=False):
+            raise _ArgumentsChanged(differing.union(grant.changed_fields))
+        if differing:
+            self._attempt.warn_once(changing_warning(self._name, differing))
+
+    def _corrected(self, shown: BoundCall, correction: Correction) -> BoundCall:
+        try:
+            return shown.corrected(corrected_values(shown, correction))
+        except UnfitCorrection as unfit:
+            why = shortened(masked_text(str(unfit)), MAX_ERROR)
+            self._attempt.warn_once(f"{why}; it has not run, and is requested again")
+            raise _ArgumentsChanged(unfit_correction=why) from None
 
     def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
         """Return the pass inside the tool. A further try must not get the errors of the last one replayed."""
@@ -269,14 +300,20 @@ class Invocation:
             inside.requests = []
         return inside
 
-    async def _run_once(self, calls: CallScope, ticket: StepTicket, grant: StepGrant) -> tuple[ToolEnding, StepOutcome]:
+    async def _run_once(
+        self, calls: CallScope, ticket: StepTicket, grant: StepGrant, *, is_first_run: bool
+    ) -> tuple[ToolEnding, StepOutcome]:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
         inside = self._enter(calls, ticket, grant.call)
         has_run = False
         try:
+            if grant.is_approved:
+                self._check_injected(ticket.intent, grant, is_first_run=is_first_run)
             shown = self._as_shown(has_vote=ticket.intent.needs_vote)
             if grant.correction is not None:
-                shown = shown.corrected(grant.correction.values)
+                shown = self._corrected(shown, grant.correction)
+            if grant.why:
+                self._attempt.warn_once(grant.why)
             with self._attempt.uninterrupted() if self._is_action else nullcontext():
                 began = time.perf_counter()
                 has_run = True

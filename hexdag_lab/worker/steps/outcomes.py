@@ -17,6 +17,8 @@ from hexdag_lab.serialization.value_text import value_text
 from hexdag_lab.worker.error_secrets import secrets_near
 from hexdag_lab.worker.failures import failure_of
 
+from .result_forms import flagged_error
+
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal
 MAX_PREVIEW = 1000  #: characters
@@ -28,6 +30,10 @@ _LOST = ("Timeout", "TimedOut", "DeadlineExceeded", "ConnectionError", "Connecti
 _LOST_NAMES = ("ChunkedEncodingError", "IncompleteRead", "ReadError", "RemoteProtocolError", "WriteError")
 #: With these, LangGraph and pydantic-ai pause a tool before it acts, and call it again later.
 _PAUSES = ("ApprovalRequired", "CallDeferred", "GraphInterrupt")
+
+
+class ToolError(Exception):
+    """Stands in the record for an error that a tool has flagged in its result. Nobody raises it."""
 
 
 class ToolEnding(NamedTuple):
@@ -96,6 +102,9 @@ def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Kept
             value = _kept(ending, store)
     except Exception as error:  # pickling runs the code of any class, and a blob store may be full
         why_not = error_line(error)
+    if (flagged := flagged_error(ending.value)) is not None:
+        line = ToolError.__name__ if store is None else error_line(ToolError(flagged))
+        return StepOutcome("raised", value, line, seconds)
     if ending.error is None:
         return StepOutcome("done", value, why_not, seconds, _preview(ending.value, value))
     line = type(ending.error).__name__ if store is None else error_line(ending.error)
@@ -123,7 +132,7 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> ToolEndin
         value = values.decode(kept, fetch(kept) if kept.inline is None else kept.inline)
     except (HexdagError, OSError):
         return None
-    if outcome.state != "raised":
+    if outcome.state != "raised" or flagged_error(value) is not None:  # its caller has got that as a result
         return ToolEnding(value)
     if not isinstance(value, BaseException):  # a person has said that it failed
         value = HexdagError(value)

@@ -17,6 +17,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.pickling.ship import is_async
 
 from .bound_call import ADD_TEXT, AddText, ServerTool
+from .result_forms import add_beside_artifact, add_to_content, add_to_mcp_result
 
 ToolFunction = Callable[..., Any]
 MarkFunction = Callable[[ToolFunction, str], ToolFunction]
@@ -36,40 +37,7 @@ def mark_object(given: Any, mark: MarkFunction, name: str | None) -> Any:
     return None
 
 
-# -- how each kind of result takes a text for the model
-
-
-def _add_to_content(result: Any, text: str) -> Any:
-    match result:
-        case None:
-            return text
-        case str():
-            return f"{result}\n\n{text}"
-        case [{"type": str()}, *_]:  # blocks of content
-            return [*result, {"type": "text", "text": text}]
-        case list():
-            return [*result, text]
-        case object(content=content, tool_call_id=_, model_copy=model_copy):  # LangChain's ToolMessage
-            return model_copy(update={"content": _add_to_content(content, text)})
-        case object(goto=_) | object(return_value=_):  # the framework acts on these, so they must stay as they are
-            return None
-    return {"result": result, "correction": text}
-
-
-def _add_beside_artifact(result: Any, text: str) -> tuple[Any, Any]:
-    content, artifact = result or (None, None)
-    return _add_to_content(content, text), artifact
-
-
-def _add_to_mcp_result(result: Any, text: str) -> Any:
-    types = sys.modules["mcp"].types
-    block = types.TextContent(type="text", text=text)
-    if result is None:
-        return types.CallToolResult(content=[block])
-    return result.model_copy(update={"content": [*result.content, block]})
-
-
-def _relay(function: ToolFunction, add_text: AddText = _add_to_content) -> ToolFunction:
+def _relay(function: ToolFunction, add_text: AddText = add_to_content) -> ToolFunction:
     """Return a plain function in place of any callable, so that a toolkit's `self` is no argument of the call."""
 
     def blocking(*args: Any, **kwargs: Any) -> Any:
@@ -91,7 +59,7 @@ def _langchain_tool(tool: Any, mark: MarkFunction, name: str) -> Any:
     if not fields:
         has_own_async = tool._arun.__qualname__ != "BaseTool._arun"  # that one only calls `_run`
         fields = ["_run", "_arun"] if has_own_async else ["_run"]
-    add_text = _add_beside_artifact if tool.response_format == "content_and_artifact" else _add_to_content
+    add_text = add_beside_artifact if tool.response_format == "content_and_artifact" else add_to_content
     marked = copy(tool)
     vars(marked).update({field: mark(_relay(getattr(tool, field), add_text), name) for field in fields}, name=name)
     return marked
@@ -196,7 +164,7 @@ def _mcp_client(client: Any, mark: MarkFunction) -> Any:
     call_tool = client.call_tool
     if isinstance(call_tool, partial) and call_tool.func is _call_through_client:
         call_tool = call_tool.args[0]
-    marked = mark(_relay(_call_server, _add_to_mcp_result), type(client).__name__)
+    marked = mark(_relay(_call_server, add_to_mcp_result), type(client).__name__)
     client.call_tool = partial(_call_through_client, call_tool, marked)
     return client
 

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.questions.questions import open_question
 from hexdag_lab.core.machine.queues.table import version_at
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.injected_fields import changing_warning
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent
 
@@ -31,6 +32,7 @@ class AnnouncedStep(ABC):
     def __init__(self, step: Step, node: str, intent: StepIntent, worker: str = "") -> None:
         self.step, self.node, self.intent, self.worker = step, node, intent, worker
         self.current = ScopePass.at(step.state, node, intent.place, step.at)
+        self.why_dropped = "its code has taken other steps since"  #: the requests of earlier passes
 
     @abstractmethod
     def decide(self) -> StepGrant:
@@ -44,7 +46,7 @@ class AnnouncedStep(ABC):
     def record(self, state: StepState, **fields: Any) -> StepGrant:
         """Journal what the step does, and return the grant for that."""
         intent = replace(
-            self.intent, gone_items=(), renames=(), is_quiet=False, editable="", has_edited=False, may_take_note=False
+            self.intent, gone_items=(), renames=(), is_quiet=False, editable="", has_edited=False, unfit_correction=""
         )
         version = version_at(self.step.state, intent.place)
         replaced = self.current.request(intent.key)
@@ -72,7 +74,7 @@ class AnnouncedStep(ABC):
         unclaimed = [entry for entry in unclaimed if entry.request != keeps]
         if (is_in_doubt or unclaimed) and not self.intent.is_quiet:
             return AGAIN
-        drop(self.step, self.node, unclaimed, "its code has taken other steps since")
+        drop(self.step, self.node, unclaimed, self.why_dropped)
         return None
 
     def open_question(self, ask: Ask) -> str:
@@ -87,7 +89,11 @@ def grant_for(state: RunState, entry: StepEntry) -> StepGrant:
     if entry.state == "waiting":
         return PARK
     if entry.state == "running":
-        return StepGrant("run", call=entry.call, correction=entry.intent.correction)
+        intent = entry.intent
+        why = changing_warning(intent.name, intent.changing_fields) if intent.changing_fields else ""
+        grant = StepGrant("run", call=entry.call, why=why, correction=intent.correction)
+        is_approved = intent.needs_vote or entry.request in state.proposals
+        return grant._replace(is_approved=is_approved, changed_fields=intent.changed_fields)
     if entry.state in ("dropped", "unknown"):
         return StepGrant("refuse", why="the lab has given this step up")
     if entry.intent.kind == "question":

@@ -15,6 +15,7 @@ from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall
+from hexdag_lab.core.runs.injected_fields import differing_fields, listed, uncovered_fields
 from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
@@ -27,6 +28,7 @@ from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
 from .reworded import match_earlier
+from .shown_data import last_shown, with_changes
 
 FINISH_SECONDS = 60.0  #: that a pass waits for an action of the one before
 MAX_REJECTIONS = 3  #: in a row, after which only people are asked
@@ -68,7 +70,8 @@ class AnnouncedCall(AnnouncedStep):
             return self.record("running")
         if self._waits_for_earlier_action():
             return AGAIN
-        asked = self._standing_request()
+        is_covered = self._compare_with_shown()
+        asked = self._standing_request(is_covered=is_covered)
         if asked is not None and asked.request in self.step.state.proposals:
             return self._follow_vote(asked)
         action = self.current.action(self.intent.key)
@@ -115,13 +118,23 @@ class AnnouncedCall(AnnouncedStep):
             began = max(began, self.step.state.nodes[self.node].began)
         return any(self.step.at < max(began, entry.at) + FINISH_SECONDS for entry in earlier)
 
-    def _standing_request(self) -> StepEntry | None:
+    def _compare_with_shown(self) -> bool:
+        """Note the injected fields that differ from the call's last request. Return whether a yes still covers it."""
+        shown = last_shown(self.current, self.intent)
+        if shown is None or shown.digest != self.intent.digest:
+            return True
+        self.intent = with_changes(self.intent, shown)
+        if uncovered := uncovered_fields(shown, self.intent):
+            self.why_dropped = f"the call now has another {listed(uncovered)}, and is requested again"
+        return not uncovered
+
+    def _standing_request(self, *, is_covered: bool) -> StepEntry | None:
         asked = self.current.request(self.intent.key)
         if asked is None or asked.intent.digest != self.intent.digest or not self.intent.has_inputs_of(asked.intent):
             return None
         proposal = self.step.state.proposals.get(asked.request)
         may_say_yes = proposal is not None and (not proposal.terminal or proposal.state is ProposalState.APPLIED)
-        if may_say_yes and not self._has_code_of(asked):
+        if may_say_yes and not (is_covered and self._has_code_of(asked)):
             return None
         if proposal and proposal.call and not proposal.terminal and self.intent.has_edited > proposal.call.has_edited:
             return None  # the user has added `edited=` in order to correct this very call
@@ -144,6 +157,12 @@ class AnnouncedCall(AnnouncedStep):
         """A random id is nearly always that of a request. But the node may have made it for a new customer."""
         if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
             return ""
+        if self.intent.has_drifted:
+            fields = listed(differing_fields(recorded.intent, self.intent)) or "value"
+            return (
+                f"{self.intent.name} is replayed in a retry, although its injected data has another {fields}. "
+                "If that says whose case it is, pass it as an argument. If not, begin its field's name with _"
+            )
         return (
             f"{self.intent.name} is replayed, although its injected data has a new random value or time. "
             "If that says whose case it is, make it in a tool. If not, begin its field's name with _"
@@ -170,7 +189,7 @@ class AnnouncedCall(AnnouncedStep):
     def _drop_old_request(self) -> None:
         old = self.current.request(self.intent.key)
         if old is not None and old.id in self.step.state.steps.waits and old.request in self.step.state.open:
-            drop(self.step, self.node, [old], "its code has taken other steps since")
+            drop(self.step, self.node, [old], self.why_dropped)
 
     # -- an action that is in the record
 
@@ -182,7 +201,8 @@ class AnnouncedCall(AnnouncedStep):
         if is_same_call or not (doubt.may_be_another or self.intent.needs_vote):
             # People are asked about the call as it ran, and a retry repeats that.
             self.intent = replace(self.intent, correction=recorded.intent.correction)
-        is_approved = not self.intent.needs_vote or (is_same_call and self._has_code_of(recorded))
+        is_as_approved = self._has_code_of(recorded) and not uncovered_fields(recorded.intent, self.intent)
+        is_approved = not self.intent.needs_vote or (is_same_call and is_as_approved)
         is_retry = is_same_call or (recorded.has_raised_in_doubt and not doubt.may_be_another)
         if is_retry and self.intent.is_idempotent:
             if not is_approved:
@@ -322,7 +342,7 @@ class AnnouncedCall(AnnouncedStep):
             earlier=earlier,
             editable=intent.editable,
             has_edited=intent.has_edited,
-            tells_model=is_of_model and intent.may_take_note and not intent.has_edited,
+            tells_model=is_of_model and not intent.has_edited,
         )
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
@@ -334,6 +354,8 @@ class AnnouncedCall(AnnouncedStep):
         return tuple(call_text(entry.intent.name, entry.arguments) for entry in actions[-MAX_DONE_BEFORE:])
 
     def _why_person(self, left_out: list[StepEntry], earlier: EarlierCall | None) -> str:
+        if self.intent.unfit_correction:
+            return self.intent.unfit_correction
         if earlier is not None:
             return "it differs from what was done"
         if left_out:
