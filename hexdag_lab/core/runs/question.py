@@ -133,7 +133,7 @@ def misfit(ask: Ask, text: str) -> str:
 
 
 def _misfit_of_form(schema: Any, value: Any) -> str:
-    from jsonschema import Draft202012Validator  # imported here because it takes 50 ms
+    from jsonschema import Draft202012Validator  # slow to load, so the controller has a thread do it first
     from referencing import Registry
 
     checker = Draft202012Validator(schema, registry=Registry(), format_checker=Draft202012Validator.FORMAT_CHECKER)

@@ -59,6 +59,7 @@ from .locks import Locks, claims_of, results_of
 from .paces import LabPaces
 from .regions import RegionReporter
 from .sleep import HEARTBEAT, SleepDetector, WakeLock
+from .slow_imports import SchemaImport
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step
@@ -119,6 +120,7 @@ class Controller:
             self._pool, self.desk, self._shipping, cache, self.put, self._site, self._surroundings, self._discard
         )
         self._code = ProposedCode(self._shipping.accept, self._task, self._inbox.put_back)
+        self._schemas = SchemaImport(lambda: self._runs.states, self._inbox.put_back)
         self._loader = RunLoader(
             self._store, self._journal, self._shipping, self._runs, self._consumer, self.desk, self._inbox, self.command
         )
@@ -387,7 +389,7 @@ class Controller:
             items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
         ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed, tick.run)]
         slept = self._sleep.take_news(self._runs.live)  # first, or a study would find that its time is over
-        return slept + postponed + self._code.passed(items) + ticks
+        return slept + postponed + self._schemas.passed(self._code.passed(items)) + ticks
 
     def _unhurried(self, items: list[Item]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few
@@ -452,6 +454,7 @@ class Controller:
                 self._timers.end(run)
             self.desk.saw(run, state.hooks, events)
             self._sections.follow(run, state)
+            self._schemas.prepare(state, events)
 
     def _lost_section(self, key: str) -> list[Item]:
         now = time.time()
