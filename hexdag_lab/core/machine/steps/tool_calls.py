@@ -158,7 +158,7 @@ class AnnouncedCall(AnnouncedStep):
         if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
             return ""
         if self.intent.has_drifted:
-            fields = listed(differing_fields(recorded.intent, self.intent)) or "value"
+            fields = listed(differing_fields(recorded.intent, replace(self.intent, drawn_fields=()))) or "value"
             return (
                 f"{self.intent.name} is replayed in a retry, although its injected data has another {fields}. "
                 "If that says whose case it is, pass it as an argument. If not, begin its field's name with _"
