@@ -84,9 +84,12 @@ def tool_changes(dag: Dag, inputs: Mapping[str, Kept], change: Changeset) -> Too
     for name in sorted(before | after):
         was, now = before[name], after[name]
         is_live = bool(was.live and now.live) and not has_text  # text keeps the live marks of the code that it replaces
-        pairs = [(dag.nodes[node], new) for node, new in change.new_specs.items() if node in now.nodes and node in dag]
-        in_code = now.reads & {word.rpartition(".")[2] for a, b in pairs for word in changed_names(a.code, b.code)}
-        given = now.reads & new_inputs.union(*(_changed_params(a, b) for a, b in pairs))
+        in_code, given = set[str](), set(new_inputs)
+        for node in now.nodes.intersection(change.changed):
+            in_code |= _changed_globals(dag.nodes[node], change.new_specs[node])
+            given |= _changed_params(dag.nodes[node], change.new_specs[node])
+        in_code &= now.reads
+        given &= now.reads
         marks = _comparable_marks(was, now, is_live=is_live)
         has_other_rule = any(_rules(a) != _rules(b) for a, b in marks)
         if has_other_rule or given or (in_code and not is_live):
@@ -138,6 +141,11 @@ def _kind_of(was: _Tool, now: _Tool) -> Literal["changed", "added", "removed"]:
     if was.nodes and not was.has_rule:
         return "added"
     return "changed"
+
+
+def _changed_globals(old: NodeSpec, new: NodeSpec) -> set[str]:
+    """Return the helpers and constants that differ, without their modules."""
+    return {name.rpartition(".")[2] for name in changed_names(old.code, new.code)}
 
 
 def _changed_params(old: NodeSpec, new: NodeSpec) -> set[str]:
