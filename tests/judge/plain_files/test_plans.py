@@ -4,8 +4,8 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.judge.plain_files.first_run import prepare_folds, run_file
 from hexdag_lab.judge.plain_files.improve import file_request
+from hexdag_lab.judge.plain_files.judging.first_stage import prepare_folds, run_file
 from hexdag_lab.judge.plain_files.rows.scorers import LibraryScorer
 from tests.judge.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
