@@ -56,6 +56,7 @@ QUICK = (
     "tests/pythons/",
     "tests/released/test_released.py",
     "tests/selection/test_tiers.py",
+    "tests/test_plain_english.py",
     "tests/test_public.py",
     "tests/test_system_packages.py",
 )
