@@ -23,6 +23,7 @@ from typing import Any
 from .core.base.errors import StoreUnavailable
 from .core.base.urls import without_secrets
 from .ports import Blobs, ListedBlob
+from .support.own_traffic import own_traffic
 
 _NAME = re.compile("[0-9a-f]{64}")
 _RENEWED = ".renewed"  # an empty file beside a remote blob, whose own time could only be set by a new upload
@@ -279,7 +280,8 @@ class FileBlobs:
     def _failing(self, what: str, fix: str = "check access, then retry", word: str = "at") -> Iterator[None]:
         """Turn any error of the file system into `StoreUnavailable`. Remote ones raise more than `OSError`."""
         try:
-            yield
+            with own_traffic():
+                yield
         except StoreUnavailable:
             raise
         except Exception as error:

@@ -306,7 +306,7 @@ class Lab:
             dry_run: Whether its actions are only listed, in `Run.planned_actions`. It also skips nodes with
                 `effects=True`, and refuses HTTP requests that may write. Model calls are real and paid, and unmarked
                 code can still change files and databases, or send mail. This holds for the run's life and its forks.
-            allow: In a dry run, the hosts that may get any request, such as "search.example.com" or "localhost:6333".
+            allow: In a dry run, the hosts or paths that may get any request, such as "shop.example.com/search".
 
         Returns:
             The run.
@@ -443,7 +443,7 @@ class Lab:
             inputs: Values for parameters that no node fills. A dict for the source is added as cases.
             tests: Functions that say whether a case is right. Their parameters name stages, the source or `actions`.
                 They run on all done cases, also on earlier ones, and in the tests of proposals.
-            allow: The hosts that may get any request while a proposal is tested, as in a dry run.
+            allow: The hosts or paths that may get any request while a proposal is tested, as in a dry run.
             budget: As in `start`. An edit lowers `cost` or `item` at once; to raise them, use `raise_budget`.
             policy: Whose votes decide a change. An existing queue keeps its own too.
             tool_policy: Whose votes decide the calls of tools that need approval.

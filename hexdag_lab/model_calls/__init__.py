@@ -2,6 +2,7 @@
 
 `tap` hooks the HTTP `stacks`, and recognises a request by its `formats`. What happens to it is up to the `Recorder` of
 the code that makes it: in a node, `worker.reporter` asks the lab; in a sandbox, `broker` does that from outside.
+The same stacks show all `outgoing` requests to the guard of a dry run, and to a running action.
 
 Begin with `tap`, and then read `exchange`, which carries one call.
 """

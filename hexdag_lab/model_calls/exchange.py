@@ -38,6 +38,8 @@ UnicodeEncodeError UnsupportedProtocol ClientConnectorError ClientConnectorDNSEr
 ProxyConnectionError"""
 _UNREACHABLE = frozenset({*_UNSENT.split(), "ResponseError"})  # the last: urllib3 has retried after error statuses
 _without_usage: set[tuple[str, str]] = set()  # addresses and models that reject `stream_options`
+#: Each gets the calls that are not replayed, and may raise to keep one from its provider.
+before_sending: list[Callable[[ModelRequest], None]] = []
 
 
 class BlockingResponse(NamedTuple):
@@ -102,6 +104,10 @@ class TappedCall:
         request = ModelRequest(api_format, url, lowered, b"", {})
         ticket = recorder.begin_retrieval(request)
         return None if ticket is None else cls(request, recorder, ticket, None)
+
+    def admit(self) -> None:
+        for check in before_sending:
+            check(self.request)
 
     def may_reject_usage(self, status: int) -> bool:
         """Whether the request has to be sent again as the user wrote it."""
@@ -200,6 +206,8 @@ def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse])
     """Return the response for the caller. `send` sends the user's request, with other content if it is given some."""
     try:
         made = wait(call.ticket.decision)
+        if made is None:
+            call.admit()
     except BaseException:
         call.ticket.end(None)
         raise
@@ -340,6 +348,8 @@ async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaita
     """Like `exchange`."""
     try:
         made = await wait_async(call.ticket.decision)
+        if made is None:
+            call.admit()
     except BaseException:
         call.ticket.end(None)
         raise

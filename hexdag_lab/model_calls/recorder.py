@@ -165,6 +165,16 @@ def detached() -> AbstractContextManager[None]:
     return in_scope(None, None)
 
 
+def has_own_scope() -> bool:
+    """Whether the calling code was given a scope, and has not just inherited one with its thread."""
+    return _current.get(None) is not None
+
+
+def work_for(recorder: Recorder | None, steps: object) -> None:
+    """Replace the scope that the calling thread has inherited."""
+    _of_threads[threading.current_thread()] = _Scope(recorder, steps)
+
+
 def start_recording(recorder: Recorder) -> None:
     """Give a recorder the calls of the present context from now on."""
     _current.set(_Scope(recorder, current_steps()))

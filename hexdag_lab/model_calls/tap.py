@@ -1,21 +1,21 @@
-"""`install`: hooks the HTTP libraries of this process. Only code that has a `Recorder` is affected."""
+"""Hooks the HTTP libraries of this process. Only code that has a `Recorder` or a `Watcher` is affected."""
 
 from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 
 from hexdag_lab.support.import_hooks import on_import
 
 from .recorder import follow_threads
-from .stacks import STACKS
+from .stacks import STACKS, Hook
 
 _log = logging.getLogger(__name__)
 _lock = threading.Lock()
 _installed = threading.Event()
+_watching = threading.Event()
 
 
 def install() -> None:
@@ -26,14 +26,28 @@ def install() -> None:
         if _installed.is_set():
             return
         follow_threads()
-        for module, hook in STACKS.items():
-            on_import(module, partial(_try_hook, hook))
+        for module, stack in STACKS.items():
+            if stack.tap is not None:
+                on_import(module, partial(_try_hook, stack.tap))
         _installed.set()
 
 
-def _try_hook(hook: Callable[[ModuleType], None], module: ModuleType) -> None:
+def watch() -> None:
+    """Like `install`, for all that the libraries send. Only a process with an action or a dry run needs that."""
+    if _watching.is_set():
+        return
+    with _lock:
+        if _watching.is_set():
+            return
+        for module, stack in STACKS.items():
+            if stack.watch is not None:
+                on_import(module, partial(_try_hook, stack.watch, what="requests"))
+        _watching.set()
+
+
+def _try_hook(hook: Hook, module: ModuleType, what: str = "calls of models") -> None:
     """The hooks use private names. A release that lacks one must still be importable."""
     try:
         hook(module)
     except Exception as error:
-        _log.warning("calls of models through this release of %s are not seen: %r", module.__name__, error)
+        _log.warning("%s through this release of %s are not seen: %r", what, module.__name__, error)

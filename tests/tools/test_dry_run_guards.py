@@ -79,7 +79,7 @@ def test_models_lookups_and_allowed_hosts_get_their_posts(any_lab, shop, model):
     def work(url, model_url):
         chat(model_url, search(url) and "hello")
         try:
-            requests.post(f"{url}/token")
+            requests.post(f"{url}/session")
         except Exception:  # as an SDK does
             raise ConnectionError("no network") from None
 
@@ -87,7 +87,7 @@ def test_models_lookups_and_allowed_hosts_get_their_posts(any_lab, shop, model):
     assert f'allow=["{host}"]' in error_of(draft(any_lab, work, url=shop.url, model_url=model.url))
     assert (shop.seen, len(model.asked)) == (["POST /search"], 1)
     result(draft(any_lab, work, allow=[host], url=shop.url, model_url=model.url))
-    assert shop.seen[-1] == "POST /token"
+    assert shop.seen[-1] == "POST /session"
 
 
 @pytest.mark.parametrize(
@@ -99,9 +99,14 @@ def test_models_lookups_and_allowed_hosts_get_their_posts(any_lab, shop, model):
         ("shop.test:1", "http://shop.test:2", False),
         ("shop.test", "http://api.shop.test", False),
         ("shop.test", "http://shop.test@other.test", False),
+        ("https://Shop.test/v1/Search/", "https://shop.test/v1/Search?q=1", True),
+        ("shop.test:1/search", "http://shop.test:1/search/orders", True),
+        ("shop.test/search", "http://shop.test/searches", False),
+        ("shop.test/search", "http://shop.test/refunds", False),
+        ("shop.test/search", "http://shop.test/search/%2e%2e/refunds", False),
     ],
 )
-def test_a_host_is_matched_whole(host, url, is_allowed):
+def test_a_host_and_its_path_are_matched_whole(host, url, is_allowed):
     assert dry_run_of(True, [host]).allows(url) == is_allowed
 
 

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 
-_HOST = re.compile(r"(?:https?://)?(?P<host>(?:[\w.-]+|\[[0-9a-f:]+\])(?::\d{1,5})?)/?")
+_HOST = re.compile(r"(?:https?://)?(?P<host>(?:[\w.-]+|\[[0-9a-f:]+\])(?::\d{1,5})?)(?P<path>/[^\s?#*]*)?", re.I)
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 @record
 class DryRun:
-    """`allow` has the hosts to which any request may go. One without a port stands for all its ports."""
+    """`allow` has the hosts to which any request may go. One without a port stands for all its ports.
+
+    One with a path, such as "shop.example.com/search", stands for that path and those below it.
+    """
 
     allow: tuple[str, ...] = ()
 
@@ -26,7 +29,15 @@ class DryRun:
         if ":" in host:  # IPv6
             host = f"[{host}]"
         port = parts.port or _DEFAULT_PORTS.get(parts.scheme)
-        return host in self.allow or f"{host}:{port}" in self.allow
+        entries = (each.partition("/") for each in self.allow)
+        return any(_is_below(parts.path, path) for name, _, path in entries if name in (host, f"{host}:{port}"))
+
+
+def _is_below(path: str, allowed: str) -> bool:
+    if not allowed:
+        return True
+    is_climbing = ".." in unquote(path).split("/")
+    return not is_climbing and f"{path}/".startswith(f"/{allowed}/")
 
 
 def dry_run_of(dry_run: object, allow: object) -> DryRun | None:
@@ -50,7 +61,7 @@ def hosts_in(allow: object) -> tuple[str, ...]:
 
 
 def _checked_host(given: object) -> str:
-    if isinstance(given, str) and (match := _HOST.fullmatch(given.lower())):
-        return match["host"]
-    fix = 'name a whole host without a path, such as "search.example.com" or "localhost:6333"'
+    if isinstance(given, str) and (match := _HOST.fullmatch(given)):
+        return match["host"].lower() + (match["path"] or "").rstrip("/")
+    fix = 'name a whole host, such as "localhost:6333", or one with a path, such as "shop.example.com/search"'
     raise SchemaError(f"a dry run cannot allow {brief(given)}; {fix}")

@@ -27,8 +27,8 @@ from .value import Kept
 MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
 MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
 
-StepKind = Literal["action", "read_only", "question", "receive", "planned", "refused"]
-"""A dry run has "planned" in place of "action", and "refused" for an HTTP request that it has not sent."""
+StepKind = Literal["action", "read_only", "question", "receive", "planned", "refused", "sent"]
+"""A dry run has "planned" in place of "action", and "refused" or "sent" for an unmarked request that may write."""
 
 
 @record
@@ -191,6 +191,8 @@ class StepOutcome:
         error: Its exception in one line, the reasons for its rejection, or why its outcome or its value is missing.
         preview: The beginning of a result that screens do not read, because it is large or a pickle.
         doubt: Why an action that has raised may have acted all the same.
+        is_repeatable: Whether each write of that try can be sent again without harm.
+        request_keys: Identify its POSTs, each with its `Idempotency-Key`. A repeat is harmless only with the same.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
@@ -199,6 +201,8 @@ class StepOutcome:
     seconds: float = 0.0
     preview: str = ""
     doubt: str = ""
+    is_repeatable: bool = False
+    request_keys: tuple[str, ...] = ()
 
     @property
     def fault(self) -> str:
@@ -245,6 +249,7 @@ class StepGrant(NamedTuple):
         kind: What to do. "run" the tool, or its "dry_run". "replay" the `outcome` or the answer to the `question`.
             "park" until a `Wake`, or announce the step "again" soon. "suspend": end the attempt with its question.
             "refuse": fail the scope. "stop": the attempt was replaced.
+        outcome: For an action that is to run, that of the try which it repeats unasked, if any.
         call: The idempotency key of an action that is to run.
         why: The reason to refuse or to stop. For a replay or a run, what the user should know about it.
         correction: What an approver has changed in the action that runs or is replayed.

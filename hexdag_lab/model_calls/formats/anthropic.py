@@ -12,6 +12,7 @@ from .format import (
     Json,
     ModelAnswer,
     PromptPart,
+    RemoteServer,
     TokenUsage,
     ToolResult,
     as_object,
@@ -86,6 +87,10 @@ class AnthropicMessages(ApiFormat):
 
     def is_function_tool(self, tool: Json) -> bool:
         return tool.get("type") in (None, "custom")
+
+    def remote_servers(self, body: Json) -> list[RemoteServer]:
+        servers = objects_in(body.get("mcp_servers"))
+        return [RemoteServer(as_text(server.get("name")), as_text(server.get("url"))) for server in servers]
 
     def referred_ids(self, body: Json) -> Iterable[object]:
         return filter(None, map(body.get, _STORED))

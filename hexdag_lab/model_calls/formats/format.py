@@ -155,6 +155,13 @@ class ModelAnswer:
         self.tools[len(self.tools)] = tool_use(name, arguments, id_)
 
 
+class RemoteServer(NamedTuple):
+    """An MCP server that a provider calls. One of the provider's own connectors has no `url`."""
+
+    name: str
+    url: str
+
+
 class ApiFormat(ABC):
     """One endpoint. Requests and responses may hold anything, so no method relies on the type of a field.
 
@@ -229,6 +236,19 @@ class ApiFormat(ABC):
     def is_function_tool(self, tool: Json) -> bool:
         """Whether the caller runs a tool, and not the provider."""
         return tool.get("type") == "function"
+
+    def remote_servers(self, body: Json) -> list[RemoteServer]:
+        """Return the MCP servers whose tools the provider may run during a call."""
+        servers = [tool for tool in objects_in(body.get("tools")) if tool.get("type") == "mcp"]
+        approvals = [item for item in objects_in(body.get("input")) if item.get("type") == "mcp_approval_response"]
+        if not any(item.get("approve") for item in approvals):
+            # Providers differ in the default, so only an explicit "always" keeps a tool from running.
+            servers = [tool for tool in servers if tool.get("require_approval") != "always"]
+        return [RemoteServer(as_text(tool.get("server_label")), as_text(tool.get("server_url"))) for tool in servers]
+
+    def writes_conversation(self, body: Json) -> bool:
+        """Whether the provider adds a call and its answer to a conversation that it stores."""
+        return False
 
     def referred_ids(self, body: Json) -> Iterable[object]:
         """Return the ids of what the provider has stored, other than files, that a request refers to."""

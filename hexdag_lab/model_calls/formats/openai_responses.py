@@ -99,6 +99,9 @@ class OpenAIResponses(ApiFormat):
         tools = objects_in(tool.get("tools")) if tool.get("type") == "namespace" else [tool]
         return all(each.get("type") in ("function", "custom") for each in tools)
 
+    def writes_conversation(self, body: Json) -> bool:
+        return bool(body.get("conversation"))  # `previous_response_id` only branches
+
     def referred_ids(self, body: Json) -> Iterable[object]:
         stored = [body.get(name) for name in ("previous_response_id", "conversation", "prompt")]
         return filter(None, [*stored, *(item.get("id") for item in objects_in(body.get("input")))])

@@ -15,6 +15,7 @@ from hexdag_lab.model_calls.exchange import (
     exchange,
     exchange_async,
 )
+from hexdag_lab.model_calls.outgoing import Outgoing, Watcher, sending, when_watched
 from hexdag_lab.model_calls.recorder import current_recorder
 
 
@@ -44,6 +45,28 @@ def hook_dspy(transports: Any) -> None:
 
     transports.StdlibTransport.stream = stream
     transports.StdlibAsyncTransport._do_stream = stream_async
+
+
+def watch_dspy(transports: Any) -> None:
+    @when_watched(transports.StdlibTransport, "stream")
+    def stream(watcher: Watcher, real: Any, transport: Any, request: Any) -> Any:
+        sent = _outgoing(request)
+        with sending(watcher, sent):
+            response = real(transport, request)
+        sent.status = response.status
+        return response
+
+    @when_watched(transports.StdlibAsyncTransport, "_do_stream")
+    async def stream_async(watcher: Watcher, real: Any, transport: Any, request: Any) -> Any:
+        sent = _outgoing(request)
+        with sending(watcher, sent):
+            response = await real(transport, request)
+        sent.status = response.status
+        return response
+
+
+def _outgoing(request: Any) -> Outgoing:
+    return Outgoing.of("dspy", request.method, request.url, dict(request.headers), request.body)
 
 
 def _begin(request: Any) -> TappedCall | None:

@@ -16,6 +16,7 @@ from hexdag_lab.model_calls.exchange import (
     exchange_async,
 )
 from hexdag_lab.model_calls.formats import format_of, format_of_retrieval
+from hexdag_lab.model_calls.outgoing import Dropped, Outgoing, Watcher, sending, when_watched
 from hexdag_lab.model_calls.recorder import Recorder, current_recorder, recording
 
 from .uncounted import note_if_paid, paid_endpoint
@@ -145,3 +146,37 @@ def _stream_classes(httpx: Any) -> tuple[Any, Any]:
             await self._response.close()
 
     return BlockingStream, AsyncStream
+
+
+def watch_httpx(httpx: Any) -> None:
+    """Each redirect passes these methods too."""
+
+    def outgoing(request: Any) -> Outgoing:
+        body = request.read() if isinstance(request.stream, httpx.ByteStream) else None
+        return Outgoing.of("httpx", request.method, request.url, request.headers, body)
+
+    @when_watched(httpx.Client, "_send_single_request")
+    def send(watcher: Watcher, real: Any, client: Any, request: Any) -> Any:
+        sent = outgoing(request)
+        if sent.needs_body:
+            sent.body = request.read()
+        try:
+            with sending(watcher, sent):
+                response = real(client, request)
+        except Dropped:
+            return httpx.Response(200, json={}, request=request)
+        sent.status = response.status_code
+        return response
+
+    @when_watched(httpx.AsyncClient, "_send_single_request")
+    async def send_async(watcher: Watcher, real: Any, client: Any, request: Any) -> Any:
+        sent = outgoing(request)
+        if sent.needs_body:
+            sent.body = await request.aread()
+        try:
+            with sending(watcher, sent):
+                response = await real(client, request)
+        except Dropped:
+            return httpx.Response(200, json={}, request=request)
+        sent.status = response.status_code
+        return response

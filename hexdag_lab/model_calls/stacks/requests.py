@@ -6,11 +6,13 @@ import io
 from collections.abc import Iterator
 from functools import wraps
 from http.client import responses
+from importlib import import_module
 from typing import Any
 from urllib.parse import urlsplit
 
 from hexdag_lab.model_calls.exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
 from hexdag_lab.model_calls.formats import format_of, format_of_retrieval
+from hexdag_lab.model_calls.outgoing import Dropped, Outgoing, Watcher, as_bytes, as_text, when_watched
 from hexdag_lab.model_calls.recorder import current_recorder, recording
 
 CHUNK_BYTES = 65_536
@@ -50,11 +52,34 @@ def hook_requests(adapters: Any) -> None:
     adapters.HTTPAdapter.send = send
 
 
+def watch_requests(sessions: Any) -> None:
+    """It only asks the watcher, so that a refusal is not wrapped. `http.client` notes each try of the request."""
+
+    @when_watched(sessions.Session, "send")
+    def send(watcher: Watcher, real: Any, session: Any, request: Any, **options: Any) -> Any:
+        sent = Outgoing.of("requests", request.method or "", request.url, request.headers, request.body)
+        if sent.needs_body and request.body:
+            request = buffer_request(request)
+            sent.body = as_bytes(request.body)
+        try:
+            watcher.admit(sent)
+        except Dropped:
+            return _empty_response()
+        return real(session, request, **options)
+
+
+def _empty_response() -> Any:
+    response = import_module("requests").Response()
+    response.status_code = 200
+    response.raw = io.BytesIO(b"{}")
+    return response
+
+
 def _may_be_call(request: Any) -> bool:
     """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""
     if request.method != "POST" or not request.body or format_of(urlsplit(request.url).path) is None:
         return False
-    return isinstance(request.body, str | bytes) or "json" in _as_text(request.headers.get("content-type", ""))
+    return isinstance(request.body, str | bytes) or "json" in as_text(request.headers.get("content-type", ""))
 
 
 def buffer_request(request: Any) -> Any:
@@ -67,16 +92,8 @@ def buffer_request(request: Any) -> Any:
     return copy
 
 
-def as_bytes(data: str | bytes) -> bytes:
-    return data.encode(errors="replace") if isinstance(data, str) else bytes(data)
-
-
 def headers_of(request: Any) -> dict[str, str]:
-    return {name: _as_text(value) for name, value in request.headers.items()}
-
-
-def _as_text(header: str | bytes) -> str:
-    return header.decode("latin-1") if isinstance(header, bytes) else header
+    return {name: as_text(value) for name, value in request.headers.items()}
 
 
 def _with_content(request: Any, content: bytes | None) -> Any:

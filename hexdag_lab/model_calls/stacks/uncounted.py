@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import re
-from functools import wraps
-from typing import Any, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 from urllib.parse import urlsplit
 
 from hexdag_lab.model_calls.recorder import current_recorder
@@ -52,27 +51,3 @@ def note_if_paid(method: str, url: str, host: str = "") -> None:
     host = parts.hostname or host
     if (endpoint := paid_endpoint(host, parts.path)) and isinstance(recorder, KeepsBill):
         recorder.note_uncounted(host, endpoint)
-
-
-def hook_http_client(client: Any) -> None:
-    """urllib, urllib3, requests and botocore all send through it."""
-    real_begin = client.HTTPConnection.putrequest
-
-    @wraps(real_begin)
-    def begin(connection: Any, method: str, url: str, *args: Any, **kwargs: Any) -> Any:
-        note_if_paid(method, url, getattr(connection, "_tunnel_host", None) or connection.host)
-        return real_begin(connection, method, url, *args, **kwargs)
-
-    client.HTTPConnection.putrequest = begin
-
-
-def hook_aiohttp(client: Any) -> None:
-    real_send = client.ClientSession._request
-
-    @wraps(real_send)
-    async def send(session: Any, method: str, str_or_url: Any, **kwargs: Any) -> Any:
-        base = getattr(session, "_base_url", None)
-        note_if_paid(method, str(str_or_url), getattr(base, "host", ""))
-        return await real_send(session, method, str_or_url, **kwargs)
-
-    client.ClientSession._request = send

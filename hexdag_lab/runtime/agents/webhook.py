@@ -24,6 +24,7 @@ from math import inf
 from urllib.parse import urlsplit
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.support.own_traffic import own_traffic
 
 from .notices import Notice
 from .notifier import NotDelivered
@@ -103,7 +104,7 @@ class Webhook:
 
         body = json.dumps(notice.body).encode()
         try:
-            with _unlogged():
+            with _unlogged(), own_traffic():
                 status = asyncio.run(self._status(body))
         except SchemaError as error:  # the variable existed when the webhook was created
             raise NotDelivered(str(error), again=True) from None

@@ -55,6 +55,7 @@ class ItemFigures(NamedTuple):
     is_replayed: bool = False
     refused: tuple[str, ...] = ()  # the requests that a dry run has not sent
     is_estimate: bool = False  # whether `cost` is an upper bound
+    sent: tuple[str, ...] = ()  # the writes that it has sent all the same
 
 
 NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
@@ -292,16 +293,16 @@ class ShownItems:
         if self._steps is None:
             self._steps = StepReader(self._view.state, self._read_own, lambda _: "only its figures are read")
         steps = list(self._steps.of_pass(self._steps.passes(self.node).entries(self.key(position))))
+        tools = [step for step in steps if step.kind == "tool" and not (step.is_refused or step.is_sent)]
         figures = ItemFigures(
             calls=sum(step.kind == "model" for step in steps),
             cost=cost_of(steps),
             is_estimate=any(step.is_estimate for step in steps),
             is_replayed=all(step.replayed for step in steps if step.kind == "model"),
             actions=Counter(step.name for step in steps if step.is_action and step.state == "done"),
-            tools=Counter(
-                step.name for step in steps if step.kind == "tool" and not (step.is_action or step.is_refused)
-            ),
+            tools=Counter(step.name for step in tools if not step.is_action),
             refused=tuple(dict.fromkeys(step.name for step in steps if step.is_refused)),
+            sent=tuple(step.name for step in steps if step.is_sent),
         )
         if (own := self.of_other_pass(position)) is not None:
             figures = figures._replace(actions=Counter(step.intent.name for step in own.steps), refused=own.refused)

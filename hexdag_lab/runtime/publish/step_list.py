@@ -33,6 +33,8 @@ class RecordedStep:
         is_action: Whether it is a call of an `hx.tool` that is not read-only.
         is_planned: Whether a dry run has only listed that action. Its `result` is then that of its stand-in.
         is_refused: Whether it is an HTTP request that a dry run has not sent. Its `error` says what to do.
+        is_sent: Whether it is an unmarked request or mail that may write, and that a dry run has really sent.
+            Its `error` says how to hold it back.
         needs_vote: Whether its tool's `approve=` asks for a vote on this call.
         depth: The number of tool calls inside which it was taken. It follows the innermost of them in the list.
         id: Unique in its run.
@@ -71,6 +73,7 @@ class RecordedStep:
     proposed_arguments: dict[str, Any] | None = None
     corrected_by: str = ""
     changing: tuple[str, ...] = ()
+    is_sent: bool = False
 
     @property
     def is_estimate(self) -> bool:
@@ -85,6 +88,8 @@ class RecordedStep:
     def __str__(self) -> str:
         if self.is_refused:
             return safe_line(f"request {self.name} · refused in this dry run")
+        if self.is_sent:
+            return safe_line(f"request {self.name} · really sent in this dry run")
         parts = [self.name]
         if self.kind == "tool":
             is_hidden = self.why_no_text and not self.arguments

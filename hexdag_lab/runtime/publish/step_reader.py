@@ -134,6 +134,7 @@ class StepReader:
             is_action=intent.kind in ("action", "planned"),
             is_planned=intent.kind == "planned",
             is_refused=intent.kind == "refused",
+            is_sent=intent.kind == "sent",
             needs_vote=intent.needs_vote,
             id=entry.id,
             request=entry.request,
@@ -141,7 +142,7 @@ class StepReader:
         )
         if outcome is None:
             return step
-        if outcome.state != "done":
+        if outcome.state != "done" or step.is_sent:
             return replace(step, error=outcome.fault if why else outcome.error)
         return step if why else self._with_result(step, outcome)
 
@@ -209,7 +210,7 @@ def _renamed_tools(later: Sequence[RecordedStep], asked: set[str]) -> Iterator[R
     for step in later:
         if step.kind == "model":
             return
-        if step.kind == "tool" and not step.is_refused and step.name not in asked:
+        if step.kind == "tool" and not (step.is_refused or step.is_sent) and step.name not in asked:
             yield step
 
 

@@ -14,6 +14,8 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
+from hexdag_lab.support.own_traffic import own_traffic
+
 from .server import REQUEST_TIMEOUT, Unclear
 
 WHOLE = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT)
@@ -78,7 +80,9 @@ class Members:
         host = self._hosts[0]
         url = f"{self._scheme}://{host}{path}"
         try:
-            async with self._client.request(method, url, json=body, headers=headers, timeout=timeout) as response:
+            with own_traffic():
+                response = await self._client.request(method, url, json=body, headers=headers, timeout=timeout)
+            async with response:
                 yield response
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             if self._hosts[0] == host:

@@ -316,6 +316,7 @@ class ItemTable:
             origin = OldItem(version=old.version, position=old.position, has_conversation=has_conversation)
         compared = self._compared.get(position, ComparedItem(position, None))
         warnings = [f"The dry run has refused {request}." for request in items.figures([position])[0].refused]
+        warnings += [f"The dry run has really sent: {request}." for request in items.figures([position])[0].sent]
         if items.of_other_pass(position) is not None and items.figures([position])[0].calls:
             warnings.append("The conversation below is of another version than this result.")
         if compared.why_not_compared:

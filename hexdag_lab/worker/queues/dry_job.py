@@ -21,6 +21,7 @@ from hexdag_lab.worker.execute import AttemptOutcome
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
 from hexdag_lab.worker.services import Services
 from hexdag_lab.worker.steps.dry_guards import guarding
+from hexdag_lab.worker.steps.handed_work import HandedWork, following_work
 
 from .dry_case import NO_RECORDING, DryCase
 
@@ -34,10 +35,11 @@ class DryJob:
         self._unleased = list(self._cases)
         self._running = set(self._cases)
         self._unreported = set(self._cases)
+        self._handed = {key: HandedWork(case.playback) for key, case in self._cases.items()}
         self._context = copy_context()
 
     def run(self, attempt: Callable[[Say, Services], AttemptOutcome]) -> AttemptOutcome:
-        with guarding(self._task):
+        with guarding(self._task), following_work(self._task, self._handed):
             return attempt(self._say, self._world._replace(wrap_link=self._wrap, is_outdated=lambda: False))
 
     def _wrap(self, link: LabLink) -> LabLink:
@@ -116,6 +118,7 @@ class DryJob:
     def _finish(self, key: str) -> None:
         task, world = self._task, self._world
         try:
+            self._handed[key].wait()
             stored = self._cases[key].finish(self._link, world)
             if world.withdrawal is None or not world.withdrawal.is_requested:
                 self._tell_lab(ms.CaseRunEnded(time.time(), task.node, task.fence, key, stored))

@@ -44,6 +44,7 @@ class GradingContext(NamedTuple):
     link: LabLink
     settings: CallSettings
     allow: tuple[str, ...] = ()
+    fence: int = 1  # in the test of a proposal, that of its job, which selects the stricter guard
 
 
 def grade(
@@ -111,7 +112,7 @@ class _TestThread(threading.Thread):
     def __init__(self, name: str, test: Callable[..., Any], case: FinishedCase, context: GradingContext) -> None:
         super().__init__(name="hexdag-test", daemon=True)
         self._test, self._case, self._grading = test, case, context
-        self._task = Task("", name, 1, 1, 0, 0, "", FrozenDict(), (), dry_run=DryRun(context.allow))
+        self._task = Task("", name, context.fence, 1, 0, 0, "", FrozenDict(), (), dry_run=DryRun(context.allow))
         self.check: CaseCheck | None = None
         self.is_judge = False
         self.call = RunningCall()
@@ -155,7 +156,7 @@ class _TestThread(threading.Thread):
 
 
 def _decide_step(intent: StepIntent) -> StepGrant:
-    if intent.kind in ("read_only", "refused"):
+    if intent.kind in ("read_only", "refused", "sent"):
         return StepGrant("run")
     return StepGrant("refuse", why="a test can neither act nor ask")
 

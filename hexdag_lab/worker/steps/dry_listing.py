@@ -25,11 +25,13 @@ from .scope import StepScope, current_scope
 
 CHILD_FILE = "HEXDAG_LAB_DRY_RUN"  #: the variable that marks a child process of a dry run, with the path of its file
 ENDED = "-"  #: in place of that path, if the node or item was over when the child began
+OF_TEST = ".test"  #: ends that value in a test, whose guard has to outlast the file
+MAX_NAMED = 20  #: of the writes that one pass sends; a loop may write thousands of objects
 _making_file = threading.Lock()
 
 
 class HeldCall(NamedTuple):
-    """A planned action, or a refused request. Its fields are those of `StepIntent` and `StepOutcome`."""
+    """A planned action, or a refused or sent request. Its fields are those of `StepIntent` and `StepOutcome`."""
 
     kind: StepKind
     name: str
@@ -37,6 +39,23 @@ class HeldCall(NamedTuple):
     digest: str = ""
     needs_vote: bool = False
     error: str = ""
+
+
+class GuardTerms(NamedTuple):
+    """What some code of a dry run may send. A child process reads them in the first line of its file."""
+
+    allow: tuple[str, ...] = ()
+    is_read_only: bool = False
+    is_test: bool = False
+
+    def allows(self, url: str) -> bool:
+        return self.is_read_only or DryRun(tuple(self.allow)).allows(url)
+
+
+def terms_of(scope: StepScope) -> GuardTerms:
+    task = scope.attempt.task
+    assert task.dry_run is not None
+    return GuardTerms(task.dry_run.allow, scope.is_read_only, task.is_in_test)
 
 
 def dry_scope() -> StepScope | None:
@@ -66,7 +85,7 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     )
     outcome = StepOutcome("done", error="it was called in a child process")
     if call.error:
-        outcome = StepOutcome("raised", error=call.error)
+        outcome = StepOutcome("done" if call.kind == "sent" else "raised", error=call.error)
     try:
         if wait(ticket.decision).kind == "run":  # only then does the lab expect an outcome
             ended = ToolEnded(ticket, outcome, Future())
@@ -74,6 +93,15 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
             wait(ended.recorded)
     finally:
         scope.close(ticket)
+
+
+def name_as_sent(scope: StepScope, call: HeldCall) -> None:
+    """Tell of a write that a dry run lets out: in a warning, and once on its item."""
+    scope.attempt.warn_once(call.error)
+    named = scope.stand_ins.sent
+    if call.name not in named and len(named) < MAX_NAMED and not scope.root.is_over:
+        named.add(call.name)
+        list_call(scope, call)
 
 
 # -- in the parent
@@ -85,17 +113,16 @@ def file_for_child() -> str:
     if scope is None:
         return os.environ.get(CHILD_FILE, "")
     if scope.root.is_over:
-        return ENDED
+        return ENDED + OF_TEST if scope.attempt.task.is_in_test else ENDED
     with _making_file:
         scope.child_file = scope.child_file or _new_file(scope)
     return scope.child_file
 
 
 def _new_file(scope: StepScope) -> str:
-    dry_run = scope.attempt.task.dry_run
-    assert dry_run is not None
-    with tempfile.NamedTemporaryFile("w", encoding="utf-8", prefix="hexdag-dry-run-", delete=False) as file:
-        print(json.dumps({"allow": dry_run.allow, "is_read_only": scope.is_read_only}), file=file)
+    suffix = OF_TEST if scope.attempt.task.is_in_test else ""
+    with tempfile.NamedTemporaryFile("w", -1, "utf-8", suffix=suffix, prefix="hexdag-dry-run-", delete=False) as file:
+        print(json.dumps(terms_of(scope)._asdict()), file=file)
     scope.root.at_end.append(partial(_list_calls_in, Path(file.name), scope.root))
     return file.name
 
@@ -109,6 +136,9 @@ def _list_calls_in(path: Path, scope: StepScope) -> None:
         return
     for line in lines[1:-1]:  # a child that was killed may have left half a line
         call = HeldCall(*json.loads(line))
+        if call.kind == "sent":
+            name_as_sent(scope, call)
+            continue
         list_call(scope, call)
         if call.kind == "planned":
             text = f"{call.name} was called in a child process, where a real run refuses it or cannot record it"
@@ -122,11 +152,12 @@ def is_dry_child() -> bool:
     return bool(os.environ.get(CHILD_FILE))
 
 
-def parent_allows(url: str) -> bool:
-    with suppress(OSError), Path(os.environ[CHILD_FILE]).open(encoding="utf-8") as file:
-        settings = json.loads(file.readline())
-        return bool(settings["is_read_only"]) or DryRun(tuple(settings["allow"])).allows(url)
-    return False
+def parent_terms() -> GuardTerms:
+    """Once the node or item has ended, nothing is allowed."""
+    path = os.environ[CHILD_FILE]
+    with suppress(OSError), Path(path).open(encoding="utf-8") as file:
+        return GuardTerms(**json.loads(file.readline()))
+    return GuardTerms(is_test=path.endswith(OF_TEST))
 
 
 def tell_parent(call: HeldCall) -> bool:

@@ -1,32 +1,53 @@
-"""Refuses the HTTP requests of a dry run that may write. Those of other code in the process pass untouched."""
+"""Guards the requests of a dry run or a test that may write. Those of other code in the process pass untouched.
+
+A test refuses them all. A dry run refuses those of httpx and requests, and names the others.
+"""
 
 from __future__ import annotations
 
-import io
-import re
-import sys
 import threading
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import partial, wraps
-from typing import Any
-from urllib.parse import urlsplit
+from typing import NoReturn
 
 from hexdag_lab.core.base.errors import NotAllowed
-from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.exchange import before_sending
+from hexdag_lab.model_calls.outgoing import MAIL, Dropped, Outgoing, watcher_finders
 from hexdag_lab.model_calls.request import ModelRequest
-from hexdag_lab.model_calls.stacks.requests import as_bytes, buffer_request
-from hexdag_lab.support.import_hooks import on_import
 
 from .bound_call import BoundCall
-from .dry_listing import HeldCall, dry_scope, is_dry_child, list_call, parent_allows, tell_parent
+from .dry_listing import (
+    GuardTerms,
+    HeldCall,
+    dry_scope,
+    is_dry_child,
+    list_call,
+    name_as_sent,
+    parent_terms,
+    tell_parent,
+    terms_of,
+)
+from .handed_work import work_of
+from .scope import StepScope
 
-WRITING_METHODS = ("POST", "PUT", "PATCH", "DELETE")
+#: A dry run refuses only these, because programs rely on it to send the others.
+_REFUSED_METHODS = ("POST", "PUT", "PATCH", "DELETE")
+_REFUSED_LIBRARIES = ("httpx", "requests")
+#: The calls of models through these can be replayed, and then nothing happens at the provider.
+_TAPPED_LIBRARIES = ("httpx", "requests", "dspy")
 #: The packages that send the traces of a whole process from one thread, whichever node has happened to start it.
-_EXPORTERS = ("agents.tracing.", "langfuse.", "langsmith.", "logfire.", "opentelemetry.sdk.", "posthog.")
-_PLAIN_SEGMENT = re.compile(r"[\w.-]{0,15}")  #: of a path; a longer one may be a webhook's secret
+_EXPORTERS = (
+    "agents.tracing.",
+    "langfuse.",
+    "langsmith.",
+    "logfire.",
+    "opentelemetry.sdk.",
+    "posthog.",
+    "sentry_sdk.",
+)
 
 has_served_real_run = threading.Event()  #: set once this process has run an attempt of one
 _is_reading = ContextVar("hexdag_lab_is_reading", default=False)
@@ -42,17 +63,116 @@ def reading(call: BoundCall) -> Iterator[None]:
         _is_reading.reset(token)
 
 
-def _is_guarded(method: str, url: str) -> bool:
-    if method.upper() not in WRITING_METHODS or _is_reading.get():
-        return False
-    scope = dry_scope()
-    if scope is None:
-        return is_dry_child() and not parent_allows(url)
-    dry_run = scope.attempt.task.dry_run
-    assert dry_run is not None
-    if scope.is_read_only or dry_run.allows(url):
-        return False
-    return not (has_served_real_run.is_set() and _is_exporter())  # its batch may hold the traces of that run
+def guard_requests() -> None:
+    watcher_finders.insert(0, _current_guard)
+    before_sending.append(_admit_model_call)
+    tap.watch()
+
+
+def _current_guard() -> _Guard | None:
+    if _is_reading.get():
+        return None
+    if (scope := dry_scope()) is not None:
+        return None if scope.is_read_only else _Guard(scope)
+    return _Guard(None) if is_dry_child() else None
+
+
+def _admit_model_call(call: ModelRequest) -> None:
+    if (guard := _current_guard()) is not None:
+        guard.admit_model_call(call)
+
+
+class _Guard:
+    """The `Watcher` of a dry scope, or without one, of a child process."""
+
+    def __init__(self, scope: StepScope | None) -> None:
+        self._scope = scope
+
+    @property
+    def _terms(self) -> GuardTerms:
+        return parent_terms() if self._scope is None else terms_of(self._scope)
+
+    def note(self, request: Outgoing) -> None:
+        pass
+
+    def admit(self, request: Outgoing) -> None:
+        if (call := request.model_request) is not None:
+            if self._scope is None or request.library not in _TAPPED_LIBRARIES:
+                self.admit_model_call(call)
+            return
+        if not request.may_write or self._terms.allows(request.url):
+            return
+        is_refused = request.library in _REFUSED_LIBRARIES and request.method in _REFUSED_METHODS
+        is_refused = is_refused or self._terms.is_test
+        host = request.host
+        if self._scope is not None and _is_exporter():
+            # After a real run, the batch may hold the traces of that.
+            if is_refused and not has_served_real_run.is_set():
+                self._warn(f'a dry run sends no traces to {host}; to send them, start it with allow=["{host}"]')
+                raise Dropped(f"a dry run sends no traces to {host}")
+            return
+        what = f"mail through {host}" if request.method == MAIL else f"a request to {host}"
+        if is_refused:
+            self._refuse(request.name, what, self._fix_for(host))
+        self._name_as_sent(request.name, what, self._fix_for(host))
+
+    def admit_model_call(self, call: ModelRequest) -> None:
+        """A provider may act for its caller. `allow=` opens an MCP server, but never a customer's conversation."""
+        for server in call.format.remote_servers(call.body):
+            host = Outgoing("", "POST", server.url).host
+            if self._terms.allows(server.url):
+                continue
+            name = f"tools of the MCP server {server.name or host}"
+            fix = "the provider runs them, so they cannot be marked; call the server from your own code"
+            if host:
+                fix += f", or if they only read, {self._allowing(host)}"
+            self._hold_model_call(name, f"lets the provider run the {name}", fix)
+        if call.format.writes_conversation(call.body) and not self._terms.is_read_only:
+            fix = "send the earlier messages with the call, or use previous_response_id="
+            self._hold_model_call("write to a stored conversation", "adds to a stored conversation", fix)
+
+    def _hold_model_call(self, name: str, effect: str, fix: str) -> None:
+        what = f"a model call that {effect}"
+        if self._terms.is_test:
+            self._refuse(what, what, fix)
+        self._name_as_sent(name, what, fix)
+
+    def _allowing(self, host: str) -> str:
+        if self._terms.is_test:
+            return f'give lab.queue allow=["{host}"]'
+        return f'start a dry run with allow=["{host}"] (--allow in a terminal)'
+
+    def _fix_for(self, host: str) -> str:
+        return (
+            "if it changes something, send it from a function with @hx.tool. If it only reads, use "
+            f"@hx.tool(read_only=True), or {self._allowing(host)}"
+        )
+
+    def _warn(self, text: str) -> None:
+        if self._scope is not None:
+            self._scope.attempt.warn_once(text)
+
+    def _refuse(self, name: str, what: str, fix: str) -> NoReturn:
+        scope = self._scope
+        error = NotAllowed(f"{name} was refused, because this is a dry run", rule="dry-run", fix=fix)
+        refused = HeldCall("refused", name, error=str(error))
+        if scope is None:
+            tell_parent(refused)
+            raise error
+        self._warn(f"this dry run has refused {what}; {fix}")
+        scope.stand_ins.refusal = str(error)
+        if (work := work_of(scope)) is not None:
+            work.playback.give_up(f"{name} was refused, because it may write; {fix}")
+        if not scope.root.is_over:
+            list_call(scope, refused)
+        raise error
+
+    def _name_as_sent(self, name: str, what: str, fix: str) -> None:
+        sent = HeldCall("sent", name, error=f"this dry run has really sent {what}; {fix}")
+        if self._scope is None:
+            tell_parent(sent)
+        else:
+            name_as_sent(self._scope, sent)
 
 
 def _is_exporter() -> bool:
@@ -60,94 +180,3 @@ def _is_exporter() -> bool:
     modules = [frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(None)]
     first = next((name for name in reversed(modules) if name not in ("threading", "ipykernel.ipkernel")), "")
     return f"{first}.".startswith(_EXPORTERS)
-
-
-def _has_model_path(method: str, url: str) -> bool:
-    return method == "POST" and format_of(urlsplit(url).path) is not None
-
-
-def _hold_back(method: str, url: str, empty_response: Callable[[], Any]) -> Any:
-    """Raise the refusal. An exporter gets an empty response instead, because an error could end its thread."""
-    parts = urlsplit(url)
-    scope = dry_scope()
-    host = parts.netloc.rpartition("@")[2]
-    if scope is not None and _is_exporter():
-        scope.attempt.warn_once(f'a dry run sends no traces to {host}; to send them, start it with allow=["{host}"]')
-        return empty_response()
-    path = "/".join(each if _PLAIN_SEGMENT.fullmatch(each) else "…" for each in parts.path.split("/"))
-    name = f"{method.upper()} {host}{path}"
-    allowing = f'start a dry run with allow=["{host}"] (--allow in a terminal)'
-    if scope is not None and scope.attempt.task.is_in_test:
-        allowing = f'give lab.queue allow=["{host}"]'
-    fix = (
-        "if it changes something, send it from a function with @hx.tool. If it only reads, use "
-        f"@hx.tool(read_only=True), or {allowing}"
-    )
-    error = NotAllowed(f"{name} was refused, because this is a dry run", rule="dry-run", fix=fix)
-    refused = HeldCall("refused", name, error=str(error))
-    if scope is None:
-        tell_parent(refused)
-        raise error
-    scope.attempt.warn_once(f"this dry run has refused a request to {host}; {fix}")
-    scope.stand_ins.refusal = str(error)
-    if not scope.root.is_over:
-        list_call(scope, refused)
-    raise error
-
-
-def guard_requests() -> None:
-    on_import("httpx", _hook_httpx)
-    on_import("httpx2", _hook_httpx)
-    on_import("requests.sessions", _hook_requests)
-
-
-def _hook_httpx(httpx: Any) -> None:
-    """Each redirect passes these methods too."""
-    real_send, real_send_async = httpx.Client._send_single_request, httpx.AsyncClient._send_single_request
-
-    @wraps(real_send)
-    def send(client: Any, request: Any) -> Any:
-        method = request.method
-        url = str(request.url)
-        if not _is_guarded(method, url):
-            return real_send(client, request)
-        if _has_model_path(method, url) and ModelRequest.parse(url, {}, request.read()):
-            return real_send(client, request)
-        return _hold_back(method, url, partial(httpx.Response, 200, json={}, request=request))
-
-    @wraps(real_send_async)
-    async def send_async(client: Any, request: Any) -> Any:
-        method = request.method
-        url = str(request.url)
-        if not _is_guarded(method, url):
-            return await real_send_async(client, request)
-        if _has_model_path(method, url) and ModelRequest.parse(url, {}, await request.aread()):
-            return await real_send_async(client, request)
-        return _hold_back(method, url, partial(httpx.Response, 200, json={}, request=request))
-
-    httpx.Client._send_single_request, httpx.AsyncClient._send_single_request = send, send_async
-
-
-def _hook_requests(sessions: Any) -> None:
-    real_send = sessions.Session.send
-
-    @wraps(real_send)
-    def send(session: Any, request: Any, **options: Any) -> Any:
-        method = request.method or ""
-        url = request.url
-        if not _is_guarded(method, url):
-            return real_send(session, request, **options)
-        if _has_model_path(method, url) and request.body:
-            request = buffer_request(request)
-            if ModelRequest.parse(url, {}, as_bytes(request.body)):
-                return real_send(session, request, **options)
-        return _hold_back(method, url, _empty_response)
-
-    sessions.Session.send = send
-
-
-def _empty_response() -> Any:
-    response = sys.modules["requests"].Response()
-    response.status_code = 200
-    response.raw = io.BytesIO(b"{}")
-    return response

@@ -8,15 +8,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from hexdag_lab.core.runs.steps import StepOutcome
-from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.outgoing import MAIL, Outgoing
 
 from .outcomes import MAX_CAUSES, ToolEnding
 from .scope import StepScope
-from .sent_requests import MAIL, READING_METHODS, SentRequest
+from .sent_requests import IDEMPOTENT_METHODS, SentRequests, key_of
 
 #: The server, or the one behind a gateway, may have done the work. 520 and 524 are Cloudflare's 502 and 504.
 UNCERTAIN_STATUSES = frozenset({500, 502, 504, 520, 524})
-_LOGIN = re.compile(r"/(token|access_?token|authenticate|login)/?$", re.IGNORECASE)  #: such a POST does no work
 _STATUS_ATTRIBUTES = ("status_code", "status", "http_status", "code")
 _CUT_ANSWERS = frozenset({"ClientPayloadError", "ContentTooShortError", "IncompleteReadError"})
 #: Database drivers have one class for all faults of a connection, so only the message tells them apart.
@@ -38,14 +37,48 @@ def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> S
         errors = []  # the inner action is asked about when it is repeated
     elif ending.has_lost_its_answer:
         return replace(outcome, state="unknown")
-    requests = inside.requests or []
-    writes = [each for each in requests if each.method not in READING_METHODS and not _LOGIN.search(each.path)]
-    if inside.calls is not None and inside.calls.has_called_model:
-        writes = [each for each in writes if format_of(each.path) is None]
-    return replace(outcome, doubt=_why_by_writes(writes) or _why_by_errors(errors, requests))
+    sent = inside.requests or SentRequests()
+    by_errors = _why_by_errors(errors, sent.all)
+    outcome = replace(outcome, doubt=_why_by_writes(sent.writes) or by_errors)
+    if outcome.doubt and not by_errors and _is_repeatable(sent):
+        keys = {key_of(write) for write in sent.writes} - {""}
+        return replace(outcome, is_repeatable=True, request_keys=tuple(sorted(keys)))
+    return outcome
 
 
-def _why_by_errors(errors: Sequence[BaseException], requests: Sequence[SentRequest]) -> str:
+def _is_repeatable(sent: SentRequests) -> bool:
+    has_server_failed = any(request.status >= 500 for request in sent.all)
+    return has_server_failed and all(write.method in IDEMPOTENT_METHODS or key_of(write) for write in sent.writes)
+
+
+def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: bool) -> StepOutcome:
+    """Return the outcome of a try that has repeated another unasked. Only a success ends the doubt about that."""
+    if is_stopped:
+        doubt = f"{repeated.doubt}, and the repeat would not send the same Idempotency-Key"
+        return replace(repeated, state="unknown", doubt=doubt, is_repeatable=False, request_keys=())
+    if outcome.state != "raised" or (outcome.doubt and not outcome.is_repeatable):
+        return outcome
+    keys = tuple(sorted({*repeated.request_keys, *outcome.request_keys}))
+    return replace(outcome, doubt=outcome.doubt or repeated.doubt, is_repeatable=True, request_keys=keys)
+
+
+def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:
+    """A refund may be paid before its notice is refused. To ask would stop the programs that only log in first."""
+    if outcome.state != "raised" or outcome.doubt or inside.requests is None or inside.requests.is_stopped:
+        return
+    writes = (each for each in inside.requests.writes if each.method not in IDEMPOTENT_METHODS)
+    if (accepted := next(filter(_is_accepted, writes), None)) is not None:
+        inside.attempt.warn_once(
+            f"{inside.tool} has raised after {accepted.host} had accepted one of its writes, and a repeat sends that "
+            "again. Give each write a function of its own with @hx.tool"
+        )
+
+
+def _is_accepted(write: Outgoing) -> bool:
+    return 200 <= write.status <= 303
+
+
+def _why_by_errors(errors: Sequence[BaseException], requests: Sequence[Outgoing]) -> str:
     """For clients whose requests the lab does not see."""
     seen = {each.status for each in requests}
     for cause in errors:
@@ -59,13 +92,13 @@ def _why_by_errors(errors: Sequence[BaseException], requests: Sequence[SentReque
     return ""
 
 
-def _why_by_writes(writes: Sequence[SentRequest]) -> str:
+def _why_by_writes(writes: Sequence[Outgoing]) -> str:
     for write in writes:  # an SDK's own retry may be refused after its first try was taken
         if write.status in UNCERTAIN_STATUSES:
             return f"the server answered with HTTP {write.status}"
         if write.may_have_arrived and not write.status:
             return "its request got no answer"
-    if not writes or not 200 <= writes[-1].status <= 303:  # an earlier success may only have fetched a token
+    if not writes or not _is_accepted(writes[-1]):  # an earlier success may only have fetched a token
         return ""
     if writes[-1].method == MAIL:
         return "the server had accepted its mail"

@@ -33,11 +33,11 @@ from hexdag_lab.worker.reporter.waits import ToolEnded
 from .arguments import digest_of, text_of
 from .bound_call import SELF, BoundCall
 from .corrections import UnfitCorrection, corrected_result, corrected_values, editable_schemas
-from .failed_actions import with_doubt
+from .failed_actions import after_repeat, warn_of_accepted_writes, with_doubt
 from .injected import InjectedData, answer_present_call, read_injected
 from .outcomes import MAX_ERROR, ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
-from .sent_requests import watch_requests
+from .sent_requests import SentRequests, watch_actions
 from .snapshot import ArgumentSnapshot
 from .tool_code import ToolCode, closure_of, constants_among, read_code
 
@@ -296,8 +296,6 @@ class Invocation:
         inside = self._scope.inside(recorder, self._name, call)
         if self._is_action:
             self._scope.tries[call] += 1
-            watch_requests()
-            inside.requests = []
         return inside
 
     async def _run_once(
@@ -305,6 +303,10 @@ class Invocation:
     ) -> tuple[ToolEnding, StepOutcome]:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
         inside = self._enter(calls, ticket, grant.call)
+        repeated = grant.outcome
+        if self._is_action:
+            watch_actions()
+            inside.requests = SentRequests(repeated.request_keys if repeated else ())
         has_run = False
         try:
             if grant.is_approved:
@@ -319,9 +321,14 @@ class Invocation:
                 has_run = True
                 with in_scope(inside.recorder, inside):
                     ending = await self._execute(shown)
+                is_stopped = inside.requests is not None and inside.requests.is_stopped
+                if is_stopped:  # whatever the tool has made of that, people are asked about its earlier try
+                    ending = ToolEnding(error=HexdagError(f"the repeat of {self._name} was stopped"))
                 # A pause leaves no record, unless the tool has called others, which its next try has to replay.
                 has_run = not ending.is_pause or bool(inside.tools)
                 outcome = self._outcome(calls, inside, ending, time.perf_counter() - began)
+                if repeated is not None:
+                    outcome = after_repeat(outcome, repeated, is_stopped=is_stopped)
                 if has_run:
                     await self._record(calls, ticket, ending, outcome)
         finally:
@@ -349,7 +356,10 @@ class Invocation:
         if ending.is_interrupted:
             return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
         if self._is_action:
-            return with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
+            outcome = with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
+            if not self._call.options.idempotent:
+                warn_of_accepted_writes(outcome, inside)
+            return outcome
         is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
         is_kept = calls.attempt.settings.models.text and not is_tainted
         return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)

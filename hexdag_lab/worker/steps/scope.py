@@ -30,7 +30,7 @@ from hexdag_lab.worker.reporter.waits import Abandoned
 from hexdag_lab.worker.safepoint import Displaced
 
 from .fresh_values import FreshValues
-from .sent_requests import SentRequest
+from .sent_requests import SentRequests
 from .stand_ins import StandInUse
 from .tool_code import ToolCode
 
@@ -201,7 +201,7 @@ class StepScope:
     name: str = ""
     counts: dict[str, Iterator[int]] = field(default_factory=dict)
     is_keyed: bool = False
-    requests: list[SentRequest] | None = None
+    requests: SentRequests | None = None
     action_errors: list[BaseException] = field(default_factory=list)
     tries: Counter[str] = field(default_factory=Counter)
     child_file: str = ""

@@ -2,117 +2,70 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
-from functools import cache, wraps
-from typing import Any
-from urllib.parse import urlsplit
+from collections.abc import Iterable
+from functools import cache
 
-from hexdag_lab.model_calls.exchange import is_unreachable
+from hexdag_lab.model_calls import tap
+from hexdag_lab.model_calls.known_reads import LOGIN_PATH
+from hexdag_lab.model_calls.outgoing import Outgoing, watcher_finders
 from hexdag_lab.model_calls.recorder import current_steps
-from hexdag_lab.support.import_hooks import on_import
 
-READING_METHODS = ("GET", "HEAD", "OPTIONS", "CONNECT")
-MAIL = "DATA"  #: stands as the method of a mail
-_PENDING = "_hexdag_lab_request"  #: the attribute of a connection that has its latest request
+from .arguments import digest_of
 
-
-@dataclass
-class SentRequest:
-    """One request. Its `status` is 0 while it has no answer."""
-
-    method: str
-    path: str = ""
-    status: int = 0
-    may_have_arrived: bool = False
+IDEMPOTENT_METHODS = ("PUT", "DELETE")
 
 
-def _note(method: str, url: object = "") -> SentRequest:
-    requests = getattr(current_steps(), "requests", None)
-    if requests is None:
-        return SentRequest(method)
-    request = SentRequest(method.upper(), urlsplit(str(url)).path)
-    requests.append(request)
-    return request
+class RepeatStopped(BaseException):
+    """Ends a repeat that is not harmless after all. A BaseException, so that no fallback of the tool acts on it."""
 
 
-@contextmanager
-def _sending(request: SentRequest) -> Iterator[SentRequest]:
-    request.may_have_arrived = True
-    try:
-        yield request
-    except Exception as error:
-        request.may_have_arrived = not is_unreachable(error) and not isinstance(error, ValueError | TypeError)
-        status = getattr(error, "status", 0)  # aiohttp can raise for a status at once
-        request.status = status if isinstance(status, int) else 0
-        raise
+class SentRequests:
+    """The `Watcher` of one try of an action.
+
+    Args:
+        earlier_keys: If it repeats a try unasked, the `key_of` each POST of that.
+
+    Attributes:
+        is_stopped: Whether it was about to send another write in place of one of those.
+    """
+
+    def __init__(self, earlier_keys: Iterable[str] = ()) -> None:
+        self.all: list[Outgoing] = []
+        self.writes: list[Outgoing] = []
+        self.is_stopped = False
+        self._earlier_keys = frozenset(earlier_keys)
+        self._missing_keys = set(self._earlier_keys)
+
+    def admit(self, request: Outgoing) -> None:
+        """Once all earlier POSTs were repeated, a further write is new work."""
+        if not (self._missing_keys or self.is_stopped) or not _is_write(request):
+            return
+        if request.method not in IDEMPOTENT_METHODS and key_of(request) not in self._earlier_keys:
+            self.is_stopped = True
+        if self.is_stopped:
+            raise RepeatStopped
+
+    def note(self, request: Outgoing) -> None:
+        self.all.append(request)
+        if _is_write(request):
+            self.writes.append(request)
+            self._missing_keys.discard(key_of(request))
+        request.forget_body()
+
+
+def _is_write(request: Outgoing) -> bool:
+    return request.may_write and not LOGIN_PATH.search(request.path)
+
+
+def key_of(request: Outgoing) -> str:
+    """Identify a POST by its address and its `Idempotency-Key`; empty if it has none."""
+    key = request.headers.get("idempotency-key", "").strip()
+    if request.method != "POST" or not key:
+        return ""
+    return digest_of(request.host, request.path, key)
 
 
 @cache
-def watch_requests() -> None:
-    """Hook the libraries of this process. requests, urllib, boto3 and most SDKs go through `http.client`."""
-    on_import("http.client", _hook_http_client)
-    on_import("httpx", _hook_httpx)
-    on_import("httpx2", _hook_httpx)
-    on_import("aiohttp.client", _hook_aiohttp)
-    on_import("smtplib", _hook_smtplib)
-
-
-def _around(owner: type, name: str) -> Callable[[Callable[..., Any]], None]:
-    """Let a function take the calls of a method. Some names are private, so a release may lack them."""
-
-    def install(hook: Callable[..., Any]) -> None:
-        if (real := getattr(owner, name, None)) is not None:
-            setattr(owner, name, wraps(real)(lambda *args, **kwargs: hook(real, *args, **kwargs)))
-
-    return install
-
-
-def _hook_http_client(client: Any) -> None:
-    @_around(client.HTTPConnection, "putrequest")
-    def begin(real: Any, connection: Any, method: str, url: str, *args: Any, **kwargs: Any) -> Any:
-        vars(connection)[_PENDING] = _note(method, url)
-        return real(connection, method, url, *args, **kwargs)
-
-    @_around(client.HTTPConnection, "getresponse")
-    def receive(real: Any, connection: Any) -> Any:
-        with _sending(vars(connection).pop(_PENDING, None) or SentRequest("")) as sent:
-            response = real(connection)
-        sent.status = response.status
-        return response
-
-
-def _hook_httpx(httpx: Any) -> None:
-    @_around(httpx.Client, "_send_single_request")
-    def send(real: Any, client: Any, request: Any) -> Any:
-        with _sending(_note(request.method, request.url)) as sent:
-            response = real(client, request)
-        sent.status = response.status_code
-        return response
-
-    @_around(httpx.AsyncClient, "_send_single_request")
-    async def send_async(real: Any, client: Any, request: Any) -> Any:
-        with _sending(_note(request.method, request.url)) as sent:
-            response = await real(client, request)
-        sent.status = response.status_code
-        return response
-
-
-def _hook_aiohttp(client: Any) -> None:
-    @_around(client.ClientSession, "_request")
-    async def send(real: Any, session: Any, method: str, str_or_url: Any, **kwargs: Any) -> Any:
-        with _sending(_note(method, str_or_url)) as sent:
-            response = await real(session, method, str_or_url, **kwargs)
-        sent.status = response.status
-        return response
-
-
-def _hook_smtplib(smtplib: Any) -> None:
-    @_around(smtplib.SMTP, "data")
-    def send(real: Any, server: Any, msg: Any) -> Any:
-        code, text = real(server, msg)
-        if code == 250:  # accepted
-            with _sending(_note(MAIL)) as sent:
-                sent.status = code
-        return code, text
+def watch_actions() -> None:
+    watcher_finders.append(lambda: getattr(current_steps(), "requests", None))
+    tap.watch()

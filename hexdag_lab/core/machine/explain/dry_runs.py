@@ -11,6 +11,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.unmarked_tools import MAX_NAMED
 from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.runs.steps import StepKind
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import Kept
 
@@ -41,24 +42,27 @@ def dry_run_note(state: RunState, node: str = "") -> str:
         sentences.append(f"Tools without @hx.tool really run: {first_few(unmarked, MAX_NAMED)}.")
     if state.dry_run.allow:
         sentences.append(f"Requests to {first_few(state.dry_run.allow, MAX_NAMED)} are really sent.")
-    if refused := _refused_requests(state, {name for name in nodes if state.nodes[name].state in SETTLED}):
+    settled = {name for name in nodes if state.nodes[name].state in SETTLED}
+    if sent := _requests_of(state, settled, "sent"):
+        sentences.append(f"It has really sent: {first_few(sorted(set(sent)), MAX_REQUESTS)}.")
+    if refused := _requests_of(state, settled, "refused"):
         sentences.append(
             f"It has refused {counted(len(refused), 'request')}: {first_few(sorted(set(refused)), MAX_REQUESTS)}."
         )
     return safe_line(" ".join(sentences))
 
 
-def _refused_requests(state: RunState, nodes: Collection[str]) -> list[str]:
+def _requests_of(state: RunState, nodes: Collection[str], kind: StepKind) -> list[str]:
     """Return those of the latest passes. Code may have caught the error, and then nothing else tells of it."""
-    refusals = []
+    names = []
     for entry in state.steps.entries.values() if nodes else ():
-        if entry.intent.kind != "refused" or entry.node not in nodes:
+        if entry.intent.kind != kind or entry.node not in nodes:
             continue
         rec = state.nodes[entry.node]
         is_latest = entry.pass_id == state.steps.scope(entry.node, entry.intent.place.scope).pass_id
         if is_latest and entry.pass_id[0] >= (rec.items.since or rec.fence):
-            refusals.append(entry.intent.name)
-    return refusals
+            names.append(entry.intent.name)
+    return names
 
 
 def inputs_digest(inputs: Mapping[str, Kept]) -> str:

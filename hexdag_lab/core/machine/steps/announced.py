@@ -91,7 +91,8 @@ def grant_for(state: RunState, entry: StepEntry) -> StepGrant:
     if entry.state == "running":
         intent = entry.intent
         why = changing_warning(intent.name, intent.changing_fields) if intent.changing_fields else ""
-        grant = StepGrant("run", call=entry.call, why=why, correction=intent.correction)
+        repeated = state.steps.entries[entry.repeats].outcome if entry.repeats else None
+        grant = StepGrant("run", repeated, call=entry.call, why=why, correction=intent.correction)
         is_approved = intent.needs_vote or entry.request in state.proposals
         return grant._replace(is_approved=is_approved, changed_fields=intent.changed_fields)
     if entry.state in ("dropped", "unknown"):

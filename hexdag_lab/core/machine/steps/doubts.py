@@ -12,6 +12,8 @@ from hexdag_lab.core.runs.steps import StepIntent, call_text
 from .passes import ScopePass, short_digest
 from .record import StepEntry
 
+KEY_SECONDS = 3600.0  #: for which a server is trusted to remember an `Idempotency-Key`
+
 
 class Doubt(NamedTuple):
     """A reason to ask whether an action was done.
@@ -49,13 +51,28 @@ def _why_no_result(recorded: StepEntry, intent: StepIntent) -> str:
     outcome = recorded.outcome
     if outcome is None:
         return "It has started in an earlier attempt, which has not reported its end"
-    if recorded.state == "unknown":
-        return f"It has started, and its outcome is unknown: {outcome.fault}"
     if outcome.doubt:
         return f"It raised {outcome.fault} and is about to be repeated, but it may have acted: {outcome.doubt}"
+    if recorded.state == "unknown":
+        return f"It has started, and its outcome is unknown: {outcome.fault}"
     if outcome.value is None:
         return f"It has run, but its result was not stored: {outcome.error}"
     return "It has run, but its result cannot be read" if intent.is_unreadable else ""
+
+
+def is_harmless_to_repeat(current: ScopePass, recorded: StepEntry, now: float) -> bool:
+    """Whether a try in doubt may be repeated unasked. The worker still compares the keys before it sends them."""
+    outcome = recorded.outcome
+    if outcome is None or not (outcome.doubt and outcome.is_repeatable):
+        return False
+    if not outcome.request_keys:
+        return True
+    entries = current.state.steps.entries
+    first = entries.get(recorded.origin)
+    while first is not None and first.repeats:  # a server's memory of a key begins with its first use
+        repeated = entries.get(first.repeats)
+        first = repeated and entries.get(repeated.origin)
+    return first is not None and now - first.at <= KEY_SECONDS
 
 
 def ask_about(current: ScopePass, recorded: StepEntry, intent: StepIntent, doubt: Doubt) -> Ask:

@@ -22,6 +22,7 @@ class StepReached(Event):
         supersedes: The ids of the earlier actions without which people have let the scope go on.
         diverges: Whether the scope has come here without repeating the steps that had led here.
         worker: Where it is taken; empty for the worker of its node.
+        repeats: The id of the try in doubt that it repeats unasked, because that is harmless.
     """
 
     node: str
@@ -36,6 +37,7 @@ class StepReached(Event):
     supersedes: tuple[str, ...] = ()
     diverges: bool = False
     worker: str = ""
+    repeats: str = ""
 
 
 @record

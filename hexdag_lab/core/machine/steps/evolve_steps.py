@@ -117,6 +117,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
         version=e.version,
         seq=e.seq,
         at=e.at,
+        repeats=e.repeats,
     )
     if not e.replays:
         return entry

@@ -42,6 +42,7 @@ class StepEntry:
         at: When its state was decided, in unix seconds.
         new_key: For an inherited action, the id of its item's key, if that was renamed.
         ran_as: For the replay of an action that had other arguments, the call that really ran.
+        repeats: The id of the try in doubt that it repeats unasked.
     """
 
     node: str
@@ -65,6 +66,7 @@ class StepEntry:
     at: float = 0.0
     new_key: str = ""
     ran_as: StepIntent | None = None
+    repeats: str = ""
 
     @property
     def id(self) -> str:

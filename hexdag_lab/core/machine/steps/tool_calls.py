@@ -22,7 +22,7 @@ from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, Ste
 from hexdag_lab.core.runs.value import Kept
 
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
-from .doubts import Doubt, ask_about, doubt_about, shared_question
+from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
@@ -208,6 +208,8 @@ class AnnouncedCall(AnnouncedStep):
             if not is_approved:
                 return self._put_to_vote([])
             return self._run(recorded.call, approved_by=recorded.approved_by)
+        if is_retry and is_approved and is_harmless_to_repeat(self.current, recorded, self.step.at):
+            return self._run(recorded.call, approved_by=recorded.approved_by, repeats=recorded.id)
         question = self._question_about(doubt, asked)
         if question is None:
             return self._ask_whether_done(recorded, doubt)

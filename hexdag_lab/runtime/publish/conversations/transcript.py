@@ -300,6 +300,8 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
             turn.notes.append("would need a vote")
     elif step.is_refused:
         turn.notes.append("refused in this dry run")
+    elif step.is_sent:
+        turn.notes.append("really sent in this dry run")
     elif step.replayed:
         turn.notes.append("replayed")
 
