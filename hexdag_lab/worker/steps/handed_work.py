@@ -53,7 +53,6 @@ class HandedWork:
 
 _by_job: dict[tuple[str, int], dict[str, HandedWork]] = {}
 _queued = WeakKeyDictionary["queue.Queue[Any]", list[tuple[object, StepScope]]]()  #: the items that tests have put
-_queued_lock = threading.RLock()
 _hooking = threading.Lock()
 
 
@@ -62,7 +61,8 @@ def following_work(task: Task, works: dict[str, HandedWork]) -> Iterator[None]:
     """Run a task of a test, which has these cases."""
     with _hooking:
         _hook_threads()
-        _hook_queues()
+        for kind in _WORK_QUEUES:
+            _hook_queue(kind)
     job = task.run, task.fence
     _by_job[job] = works
     try:
@@ -114,46 +114,35 @@ def _hook_threads() -> None:
 
 
 @cache
-def _hook_queues() -> None:
-    put: Callable[..., None] = queue.Queue.put
-    get: Callable[..., Any] = queue.Queue.get
+def _hook_queue(kind: Any) -> None:
+    """`_put` and `_get` run under the queue's lock, and also for a thread that was waiting before the first test."""
+    put, get = kind._put, kind._get
 
     @wraps(put)
-    def put_followed(self: queue.Queue[Any], item: Any, *args: Any, **kwargs: Any) -> None:
-        scope = _scope_of_test()
-        if scope is None or type(self) not in _WORK_QUEUES:
-            return put(self, item, *args, **kwargs)
-        with _queued_lock:
-            _queued.setdefault(self, []).append((item, scope))
+    def put_followed(self: queue.Queue[Any], item: Any) -> None:
+        put(self, item)
+        if (scope := _scope_of_test()) is None:
+            return
+        _queued.setdefault(self, []).append((item, scope))
         if (work := work_of(scope)) is not None:
             work.ends[self] = lambda: not self.unfinished_tasks
-        try:
-            return put(self, item, *args, **kwargs)
-        except queue.Full:
-            _take_scope(self, item)
-            raise
 
     @wraps(get)
-    def get_followed(self: queue.Queue[Any], *args: Any, **kwargs: Any) -> Any:
-        item = get(self, *args, **kwargs)
-        if type(self) in _WORK_QUEUES:
-            _serve(_take_scope(self, item))
+    def get_followed(self: queue.Queue[Any]) -> Any:
+        item = get(self)
+        _serve(_take_scope(self, item))
         return item
 
-    queue.Queue.put = put_followed  # type: ignore[method-assign]
-    queue.Queue.get = get_followed  # type: ignore[method-assign]
+    kind._put, kind._get = put_followed, get_followed
 
 
 def _take_scope(source: queue.Queue[Any], item: object) -> StepScope | None:
     """Return the scope of the test that has put an item; None if other code has."""
-    entries = _queued.get(source)
-    if not entries:
-        return None
-    with _queued_lock:
-        for position, (queued, scope) in enumerate(entries):
-            if queued is item:
-                del entries[position]
-                return scope
+    entries = _queued.get(source, [])
+    for position, (queued, scope) in enumerate(entries):
+        if queued is item:
+            del entries[position]
+            return scope
     return None
 
 
