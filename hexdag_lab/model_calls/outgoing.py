@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -18,7 +19,8 @@ from .request import ModelRequest
 
 MAIL = "MAIL"  #: stands as the method of a mail
 _READING_METHODS = ("GET", "HEAD", "OPTIONS", "CONNECT", "PROPFIND", "QUERY", "REPORT", "SEARCH")
-_MAX_PLAIN_SEGMENT = 15  #: characters in a part of a path; a longer one may be a webhook's secret
+#: Of a path. A longer one may be a webhook's secret, unless it is a method such as "chat.postMessage".
+_PLAIN_SEGMENT = re.compile(r"[\w.-]{0,15}|[a-z]{1,15}(\.[A-Za-z]{1,15}){1,2}")
 
 
 @dataclass(eq=False, repr=False)
@@ -64,7 +66,7 @@ class Outgoing:
     @property
     def name(self) -> str:
         """For people, without secrets: "POST shop.example.com/refunds"."""
-        path = "/".join(map(_shown_segment, self.path.split("/")))
+        path = "/".join(each if _PLAIN_SEGMENT.fullmatch(each) else "…" for each in self.path.split("/"))
         return f"{self.method} {self.host}{path}"
 
     @property
@@ -90,11 +92,6 @@ class Outgoing:
         """An action may send gigabytes before it ends."""
         self.body = b""
         vars(self).pop("model_request", None)
-
-
-def _shown_segment(segment: str) -> str:
-    is_plain = all(each.isalnum() or each in "_.-" for each in segment)
-    return segment if is_plain and len(segment) <= _MAX_PLAIN_SEGMENT else "…"
 
 
 def as_text(value: object) -> str:
