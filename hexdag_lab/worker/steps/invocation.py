@@ -357,7 +357,7 @@ class Invocation:
             return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
         if self._is_action:
             outcome = with_doubt(outcome_of(ending, seconds, calls.attempt.link.store), ending, inside)
-            if not self._call.options.idempotent:
+            if ending.error is not None and not self._call.options.idempotent:
                 warn_of_accepted_writes(outcome, inside)
             return outcome
         is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
