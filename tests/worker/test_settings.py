@@ -374,7 +374,9 @@ for name in ("first", "second"):
     desk.add({"a": 1})
     desk.wait(90)
     desk.feed.wait(lambda state: not state.queue.walkers, 90)
-    desk.wait(90)  # the warning comes when the worker has left the queue
+run(look)  # so the worker has left the queue, and has compared
+desk.add({"b": 2})
+desk.wait(90)
 """
     found, warnings = run_program(tmp_path, program, workers=1)
     assert found == [["once", "always", 3, "a"], ["a", "always", 3, "a"]]
