@@ -1,6 +1,7 @@
 """The test of a proposal acts on nothing, whichever library or thread would send it."""
 
 import http.client
+import multiprocessing
 import queue
 import sys
 import threading
@@ -243,3 +244,17 @@ def test_the_lab_can_write_to_its_bucket_from_a_test(lab, shop, kept):
     kept.update(bucket=f"{shop.url}/blob", blobs=FileBlobs("guarded://blobs"))
     assert why_not_checked(lab, lambda: shared("blobs").put(b"a large result")) == ""
     assert set(shop.seen) == {"PUT /blob"}
+
+
+@pytest.mark.process
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
+def test_a_child_process_is_guarded_like_its_case(lab, shop):
+    url = shop.url
+
+    def in_child():
+        child = multiprocessing.get_context("fork").Process(target=send_quietly, args=[url])
+        child.start()
+        child.join()
+
+    assert shop.host in why_not_checked(lab, in_child)
+    assert shop.seen == []

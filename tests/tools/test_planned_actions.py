@@ -299,7 +299,7 @@ def test_its_study_needs_no_stand_in_either(lab, book):
         ({"dry_run": "no"}, "True or False"),
         ({"allow": ["shop.test"]}, "add dry_run=True"),
         ({"dry_run": True, "allow": "shop.test"}, "a list of hosts"),
-        ({"dry_run": True, "allow": ["https://shop.test/search"]}, "without a path"),
+        ({"dry_run": True, "allow": ["shop.test/search?q=1"]}, "one with a path"),
         ({"dry_run": True, "allow": [8000]}, "a whole host"),
     ],
 )

@@ -52,7 +52,7 @@ def add(commands: Commands) -> None:
     run.add_argument("--input", action="append", default=[], metavar="NAME=VALUE", help=INPUT)
     text = "list the actions of marked tools, and run none; model calls are real and paid"
     run.add_argument("--dry-run", action="store_true", help=text)
-    text = "with --dry-run, a host that may get POST, PUT, PATCH and DELETE requests; repeatable"
+    text = "with --dry-run, a host or path that may get POST, PUT, PATCH and DELETE requests; repeatable"
     run.add_argument("--allow", action="append", default=[], metavar="HOST", help=text)
     attach = commands.add("attach", _attach, "continue a run whose process has ended, or watch a run", "run")
     attach.add_argument("--pool", **POOL)

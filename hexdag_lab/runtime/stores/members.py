@@ -9,7 +9,7 @@ import json
 import ssl
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 from typing import Any, NamedTuple
 
 import aiohttp
@@ -80,9 +80,10 @@ class Members:
         host = self._hosts[0]
         url = f"{self._scheme}://{host}{path}"
         try:
-            with own_traffic():
-                response = await self._client.request(method, url, json=body, headers=headers, timeout=timeout)
-            async with response:
+            async with AsyncExitStack() as stack:
+                with own_traffic():  # not around the `yield`, after which another task may go on
+                    request = self._client.request(method, url, json=body, headers=headers, timeout=timeout)
+                    response = await stack.enter_async_context(request)
                 yield response
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             if self._hosts[0] == host:
