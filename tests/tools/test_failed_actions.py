@@ -231,3 +231,19 @@ def test_unknown_outcomes_share_their_cause_and_each_has_its_own_answer(lab, boo
     result(run)
     assert sorted(lines(book)) == ["a", "b", "b"]
     assert len({question.ask.cause for question in run.view.state.questions.values()}) == 1
+
+
+@pytest.mark.parametrize(("status", "asks"), [(200, 0), (504, 1)])
+def test_an_error_that_a_result_flags_is_in_doubt_only_after_a_write_without_a_clear_answer(lab, shop, status, asks):
+    @hx.tool
+    def send(url):
+        httpx.post(f"{url}/refunds", json={}, verify=False)
+        return {"isError": True, "content": []}
+
+    @hx.node
+    def work(url):
+        return [send(url), send(url)]
+
+    shop.statuses.append(status)
+    asked = start(lab, work, url=shop.url).wait_for_inbox(PATIENCE)
+    assert (len(asked), len(shop.asked)) == (asks, 2 - asks)

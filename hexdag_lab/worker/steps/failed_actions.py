@@ -30,7 +30,7 @@ _NEVER_CONNECTED = re.compile(r"connection (failed|to server at)|(can't|could no
 
 def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> StepOutcome:
     """Return the outcome of an action with what is unknown about it. `inside` is the pass in which it ran."""
-    if ending.error is None:
+    if outcome.state == "done":
         return outcome
     errors = list(_errors_behind(ending.error))
     if any(error is inner for error in errors for inner in inside.action_errors):
@@ -39,7 +39,10 @@ def with_doubt(outcome: StepOutcome, ending: ToolEnding, inside: StepScope) -> S
         return replace(outcome, state="unknown")
     sent = inside.requests or SentRequests()
     by_errors = _why_by_errors(errors, sent.all)
-    outcome = replace(outcome, doubt=_why_by_writes(sent.writes) or by_errors)
+    writes = sent.writes
+    if ending.error is None:  # its result flags the error, and an MCP server sends such a result with HTTP 200
+        writes = [write for write in writes if not _is_accepted(write)]
+    outcome = replace(outcome, doubt=_why_by_writes(writes) or by_errors)
     if outcome.doubt and not by_errors and _is_repeatable(sent):
         keys = {key_of(write) for write in sent.writes} - {""}
         return replace(outcome, is_repeatable=True, request_keys=tuple(sorted(keys)))
