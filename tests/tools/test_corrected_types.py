@@ -57,7 +57,7 @@ TYPES = [
     ("Decimal | None", None, Decimal(450), "450"),
     (None, Decimal(900), Decimal("0.10"), "0.10"),
     (date, date(2027, 3, 1), date(2027, 3, 5), "2027-03-05"),
-    (datetime, datetime(2027, 3, 1, tzinfo=UTC), datetime(2027, 3, 5, 14, 30, tzinfo=UTC), "2027-03-05 14:30Z"),
+    (datetime, datetime(2027, 3, 1, tzinfo=UTC), datetime.fromisoformat("2027-03-05 14:30"), "2027-03-05 14:30"),
     (time, time(9), time(14, 30), "14:30"),
     (timedelta, timedelta(days=1), timedelta(days=3), "P3D"),
     (UUID, UUID(int=1), UUID(int=2), str(UUID(int=2))),

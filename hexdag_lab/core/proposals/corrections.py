@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from datetime import datetime
 from typing import Any
 
 from pydantic_core import to_jsonable_python
@@ -64,7 +63,7 @@ def _as_json(name: str, value: Any) -> Any:
 def _as_plain(value: Any) -> Any:
     if hasattr(value, "get_secret_value"):
         return HIDDEN
-    if isinstance(value, datetime):  # as the call's own arguments are shown, or an equal one would count as changed
+    if hasattr(value, "astimezone"):  # a datetime, written as the call shows it, so that an equal one is no change
         return str(value)
     return to_jsonable_python(value, by_alias=False, fallback=lambda number: number.item())  # NumPy's
 

@@ -81,12 +81,12 @@ def uncovered_fields(shown: StepIntent, now: StepIntent) -> set[str]:
     return differing_fields(shown, now) - excused_fields(shown.changed_fields, is_keyed=now.is_keyed)
 
 
-def listed(names: Iterable[str]) -> str:
+def list_fields(names: Iterable[str]) -> str:
     return safe_line(first_few(sorted(names), MAX_NAMED))
 
 
 def changing_warning(tool: str, names: Iterable[str]) -> str:
     return (
-        f"{tool} runs with another {listed(names)} than its request has shown, because that keeps changing. "
+        f"{tool} runs with another {list_fields(names)} than its request has shown, because that keeps changing. "
         "If a yes has to cover it, get it from a read-only tool, whose result is replayed"
     )

@@ -389,7 +389,7 @@ class Controller:
             items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
         ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed, tick.run)]
         slept = self._sleep.take_news(self._runs.live)  # first, or a study would find that its time is over
-        return slept + postponed + self._schemas.passed(self._code.passed(items)) + ticks
+        return slept + postponed + self._schemas.let_through(self._code.passed(items)) + ticks
 
     def _unhurried(self, items: list[Item]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few

@@ -47,7 +47,7 @@ class SchemaImport:
         if not self._has_begun and any(_has_schema(state, request) for request in _requests_among(events)):
             self._begin()
 
-    def passed(self, items: list[Item]) -> list[Item]:
+    def let_through(self, items: list[Item]) -> list[Item]:
         """Return the items that can be decided now."""
         if self._has_ended:
             return items
@@ -84,8 +84,8 @@ class SchemaImport:
 
     def _release(self) -> None:
         self._has_ended = True
-        held, self._held = self._held, []
-        self._put_back(held)
+        self._put_back(self._held)
+        self._held = []
 
 
 def _requests_among(events: Iterable[ev.AnyEvent]) -> Iterable[str]:

@@ -93,7 +93,8 @@ class FreshValues:
         return text if may_be_id else re.sub(rf"(?<![\d.]){os.getpid()}(?!\d)", "*", text)
 
     def _blank_time_of_day(self, found: re.Match[str]) -> str:
-        began, now = self._began[0], time.time()
+        began = self._began[0]
+        now = time.time()
         moments = [*range(int(began), int(min(now, began + MAX_SETUP)), 60), now - 60, now]
         readings = [read(moment) for moment in moments for read in (time.localtime, time.gmtime)]
         is_present = any((each.tm_hour % 12, each.tm_min) == (int(found[1]) % 12, int(found[2])) for each in readings)

@@ -279,7 +279,7 @@ class Invocation:
         if differing:
             self._attempt.warn_once(changing_warning(self._name, differing))
 
-    def _corrected(self, shown: BoundCall, correction: Correction) -> BoundCall:
+    def _apply_correction(self, shown: BoundCall, correction: Correction) -> BoundCall:
         try:
             return shown.corrected(corrected_values(shown, correction))
         except UnfitCorrection as unfit:
@@ -313,7 +313,7 @@ class Invocation:
                 self._check_injected(ticket.intent, grant, is_first_run=is_first_run)
             shown = self._as_shown(has_vote=ticket.intent.needs_vote)
             if grant.correction is not None:
-                shown = self._corrected(shown, grant.correction)
+                shown = self._apply_correction(shown, grant.correction)
             if grant.why:
                 self._attempt.warn_once(grant.why)
             with self._attempt.uninterrupted() if self._is_action else nullcontext():

@@ -100,7 +100,7 @@ def add_to_mcp_result(result: Any, text: str) -> Any:
     for name in _STRUCTURED_FIELDS:  # an agent may read this in place of the content
         if (structured := getattr(result, name, None)) is not None:
             changes[name] = _add_to_dict(structured, text) if isinstance(structured, dict) else [structured, text]
-    return _changed(result, **changes)
+    return _copy_with(result, **changes)
 
 
 def add_in_kind(result: Any, text: str) -> Any:
@@ -137,11 +137,11 @@ def _add_to_message(result: Any, text: str) -> Any:
         case {"text": old}:
             return {**result, "text": add_in_kind(old, text)}
         case object(tool_call_id=_, content=content):  # LangChain
-            return _changed(result, content=add_to_content(content, text))
+            return _copy_with(result, content=add_to_content(content, text))
         case object(text=str(old)):  # the Agents SDK
-            return _changed(result, text=add_in_kind(old, text))
+            return _copy_with(result, text=add_in_kind(old, text))
         case object(return_value=value):  # pydantic-ai
-            return _changed(result, return_value=add_to_content(value, text))
+            return _copy_with(result, return_value=add_to_content(value, text))
         case object(content=list()):
             return add_to_mcp_result(result, text)
         case object(goto=_) if _messages_of(result):
@@ -149,12 +149,12 @@ def _add_to_message(result: Any, text: str) -> Any:
             if isinstance(answer, dict):
                 answer = {**answer, "content": add_to_content(answer.get("content"), text)}
             else:
-                answer = _changed(answer, content=add_to_content(answer.content, text))
-            return _changed(result, update={**result.update, "messages": [*history, answer]})
+                answer = _copy_with(answer, content=add_to_content(answer.content, text))
+            return _copy_with(result, update={**result.update, "messages": [*history, answer]})
     return None
 
 
-def _changed(result: Any, **fields: Any) -> Any:
+def _copy_with(result: Any, **fields: Any) -> Any:
     if hasattr(result, "model_copy"):
         return result.model_copy(update=fields)
     return dataclasses.replace(result, **fields)

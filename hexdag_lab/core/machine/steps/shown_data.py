@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.injected_fields import differing_fields, excused_fields, listed
+from hexdag_lab.core.runs.injected_fields import differing_fields, excused_fields, list_fields
 from hexdag_lab.core.runs.steps import StepIntent
 
 from .passes import ScopePass
@@ -51,9 +51,9 @@ def notes_on_changes(state: RunState, request: str) -> list[str]:
         return []
     notes = []
     if once := set(intent.changed_fields).difference(intent.changing_fields):
-        notes.append(f"Changed since the last request: {listed(once)}")
+        notes.append(f"Changed since the last request: {list_fields(once)}")
     if excused := excused_fields(once, is_keyed=intent.is_keyed):
-        notes.append(f"If {listed(excused)} changes again, a yes still holds")
+        notes.append(f"If {list_fields(excused)} changes again, a yes still holds")
     if intent.changing_fields:
-        notes.append(f"Changing, so the call may run with another value: {listed(intent.changing_fields)}")
+        notes.append(f"Changing, so the call may run with another value: {list_fields(intent.changing_fields)}")
     return notes

@@ -15,7 +15,7 @@ from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.proposals.tool_call import EarlierCall, ProposedCall
-from hexdag_lab.core.runs.injected_fields import differing_fields, listed, uncovered_fields
+from hexdag_lab.core.runs.injected_fields import differing_fields, list_fields, uncovered_fields
 from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
@@ -125,7 +125,7 @@ class AnnouncedCall(AnnouncedStep):
             return True
         self.intent = with_changes(self.intent, shown)
         if uncovered := uncovered_fields(shown, self.intent):
-            self.why_dropped = f"the call now has another {listed(uncovered)}, and is requested again"
+            self.why_dropped = f"the call now has another {list_fields(uncovered)}, and is requested again"
         return not uncovered
 
     def _standing_request(self, *, is_covered: bool) -> StepEntry | None:
@@ -158,7 +158,7 @@ class AnnouncedCall(AnnouncedStep):
         if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
             return ""
         if self.intent.has_drifted:
-            fields = listed(differing_fields(recorded.intent, replace(self.intent, drawn_fields=()))) or "value"
+            fields = list_fields(differing_fields(recorded.intent, replace(self.intent, drawn_fields=()))) or "value"
             return (
                 f"{self.intent.name} is replayed in a retry, although its injected data has another {fields}. "
                 "If that says whose case it is, pass it as an argument. If not, begin its field's name with _"
