@@ -194,6 +194,33 @@ def test_changed_shared_nodes_run_dry_and_once(lab, model, book):
     assert (model.prompts, lines(book), desk.result("policy")) == (["old", "new"], ["mail boss old"], "old")
 
 
+def test_a_changed_shared_node_also_runs_if_it_had_no_result_when_that_was_proposed(lab, model, book):
+    def graph(word):
+        @hx.node
+        def policy():
+            return word
+
+        @hx.node(each="tickets")
+        def solve(amount, book, url, policy):
+            return policy
+
+        return policy, solve
+
+    def propose(word):
+        return lab.queue("desk", hx.Dag.of(*graph(word))).inbox()[0]
+
+    desk = open_desk(lab, model, book, *graph("first"))
+    desk.pause()
+    second = propose("second")
+    second.vote(ME, "approve")
+    assert second.wait(PATIENCE) == "APPLIED"
+    third = propose("third")
+    desk.resume()
+    desk.feed.wait(lambda state: state.nodes["policy"].passed, PATIENCE)
+    run_test(desk, third)
+    assert run_of(desk, third, "a").results["solve"] == "third"
+
+
 def poster():
     @hx.node(each="tickets")
     def solve(amount, book, url):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.evidence.case_rule import MAX_RUNS, runs_needed
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
@@ -18,7 +19,7 @@ from hexdag_lab.core.machine.queues.walkers import walker_task
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.record import StepRecord
-from hexdag_lab.core.machine.trials.record import WHOLE_PROPOSAL
+from hexdag_lab.core.machine.trials.record import TrialPlan
 from hexdag_lab.core.machine.trials.trials import state_if_applied
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.attempt_kind import WALKER, AttemptKind
@@ -26,6 +27,7 @@ from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide
 from hexdag_lab.core.runs.cases import KILLS_WORKERS
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.model_calls import FREE, CallSettings
+from hexdag_lab.core.runs.plan import plan
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
 from hexdag_lab.core.runs.shards import MAX_LOSSES
 
@@ -139,12 +141,21 @@ def _without_running(state: RunState, case: PastCase, side: CaseSide) -> StoredR
 
 def proposed_state(state: RunState, test: PastCaseTest) -> RunState | None:
     """Return the run with a proposal applied, and with the shared results that its test has made."""
-    if (then := state_if_applied(state, test.proposal, WHOLE_PROPOSAL)) is None:
+    trial = TrialPlan(nodes=_nodes_to_rerun(state, test.proposal))
+    if (then := state_if_applied(state, test.proposal, trial)) is None:
         return None
     new_records = {}
     for name, result in test.shared.items():
         new_records[name] = NodeRecord(NodeState.SKIPPED if result is None else NodeState.SUCCEEDED, result=result)
     return then._replace(nodes=then.nodes.update(new_records))
+
+
+def _nodes_to_rerun(state: RunState, proposal: str) -> tuple[str, ...]:
+    """The proposal's own effect lacks a changed node that has only finished since, with the current code."""
+    change = state.proposals[proposal].changeset.rebase(state.dag)
+    if isinstance(change, Conflict) or change.target is None:
+        return ()
+    return plan(state.dag, change.target, change, state.nodes.get, state.cleanups).rerun
 
 
 def _next_shared_node(state: RunState) -> str | None:
