@@ -67,7 +67,8 @@ def _charge_test(state: RunState, e: ev.CaseTestCharged) -> RunState:
     test = state.case_tests.latest(e.test)
     assert test.job is not None
     cost = sum(e.costs.values(), FREE)
-    job = test.job._replace(reserved=test.job.reserved.without(e.costs).updated(e.reserved))
+    reserved = test.job.reserved.without(e.costs).updated(e.reserved)
+    job = test.job._replace(reserved=reserved, charged=test.job.charged.union(e.costs))
     day_ends_at = None if state.day is None else state.day.ends_at
     tests = state.case_tests._replace(paid=paid_for_tests(state) + cost, day_ends_at=day_ends_at)
     estimates = test.estimates.without(e.costs).updated(e.estimates)

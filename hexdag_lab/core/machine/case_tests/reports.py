@@ -99,6 +99,8 @@ def _charge_bill(step: Step, test: PastCaseTest, bill: CallReceipt) -> None:
 
 def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
     assert test.job is not None
+    if intent.id in test.job.charged:  # a late copy of its report, whose reservation nothing would release
+        return CallGrant("wait")
     amount = amount_of(step.state.ledger, intent) or FREE
     if test.job.reserved.get(intent.id) == amount:
         return CallGrant("send")

@@ -75,7 +75,13 @@ class PastCase(NamedTuple):
 
 
 class CaseJob(NamedTuple):
-    """A task of a test in the pool. `keys` has its remaining cases, and `reserved` the money for calls under way."""
+    """A task of a test in the pool.
+
+    Attributes:
+        keys: Its remaining cases.
+        reserved: The money for its calls under way, by their ids.
+        charged: The ids of its calls that have ended.
+    """
 
     node: str
     fence: int
@@ -83,6 +89,7 @@ class CaseJob(NamedTuple):
     keys: tuple[str, ...]
     worker: str = ""
     reserved: FrozenDict[Fraction] = FrozenDict()
+    charged: frozenset[str] = frozenset()
 
     @property
     def kind(self) -> AttemptKind:
