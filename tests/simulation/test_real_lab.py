@@ -9,6 +9,7 @@ from hexdag_lab.core.machine.queues import commands
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
+from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.runtime.leader import archiving
 from tests.depth import either
 from tests.simulation.real_lab.bank import Outage
@@ -88,3 +89,34 @@ def test_the_oracle_notices_the_request_of_a_cancelled_case(monkeypatch):
     monkeypatch.setattr(commands, "drop_requests", lambda *_: None)
     with pytest.raises(Violation, match=r"^dead request"):
         QueueMachine.play(0, [("cancel", 0)])
+
+
+TEST_MOVES = [
+    "try_change",
+    "add_in_a_test",
+    "restart_in_a_test",
+    "try_unmarked_write",
+    "edit_in_a_test",
+    "approve_in_a_test",
+]
+
+
+def play_each_kind_of_test(seed, **lab_options):
+    story = QueueMachine.play(seed, [(move, seed) for move in TEST_MOVES], **lab_options)
+    assert sum("the test has ended" in line for line in story) == len(TEST_MOVES)
+
+
+@pytest.mark.parametrize("seed", range(either(1, 20)))
+def test_each_test_of_a_proposal_ends_and_the_bank_never_hears_of_it(tiny_pages, seed):
+    play_each_kind_of_test(seed)
+
+
+@pytest.mark.parametrize("seed", range(1, either(2, 10)))
+def test_nor_does_it_on_dask(dask, seed):
+    play_each_kind_of_test(seed, pool=dask)
+
+
+def test_the_oracle_notices_a_test_that_writes(monkeypatch):
+    monkeypatch.setattr(DryRun, "allows", lambda *_: True)
+    with pytest.raises(Violation, match=r"^test acts"):
+        QueueMachine.play(0, [("try_unmarked_write", 0)])

@@ -42,8 +42,9 @@ class QueueLaw:
             case ev.CaseEnded():
                 self._check_ending(event, state)
             case ev.CaseRetried():
-                require(self._ends.pop(event.key, None) == "failed", f"{event.key} is retried, and has not failed")
-                del self._versions[event.key]
+                end = self._ends.pop(event.key, None)
+                require(end in ("failed", "cancelled"), f"{event.key} is retried, and is neither failed nor cancelled")
+                self._versions.pop(event.key, None)
                 self._finished[event.key] &= set(event.keeps)
 
     def _check_new_value(self, key, state):
@@ -66,6 +67,7 @@ class QueueLaw:
         require(note["version"] == self._versions[key], f"{key} leaves its version")
         nodes = state.versions[self._versions[key] - 1].dag.nodes
         for name, _, sha in note["shared"]:
+            require("is_of_test" not in self._notes[sha], f"{key} has {name} of a test")
             require(self._notes[sha]["code"] == nodes[name].code.digest.hex(), f"{key} has {name} of another version")
         require(event.node not in self._finished[key], f"{key} passes {event.node} twice")
         self._finished[key].add(event.node)

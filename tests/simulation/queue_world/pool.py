@@ -15,6 +15,7 @@ from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.testing.desk.pool import DeskPool
 from hexdag_lab.testing.desk.program import DeskProgram, PassFailed, SimPass, lines_of
 from hexdag_lab.testing.desk.reporter import REMIND_INTERVAL, SimReporter
+from tests.simulation.queue_world.job import SimJob
 
 AT_ONCE = 3
 MAX_ASKING = 2  #: cases that wait in place on a walker
@@ -39,6 +40,9 @@ class SimWalker(SimReporter):
         self._working = 0  # programs inside an action
         self._is_closing = self._is_over = self._has_news = False
         self._has_called_tool = True  # so a case waits for money in place
+
+    def begin(self):
+        self.start([])
 
     def _advance(self, program, given=None):
         if not self._is_alive():
@@ -140,6 +144,14 @@ class SimWalker(SimReporter):
 
 
 class QueuePool(DeskPool):
+    def submit(self, tasks):
+        super().submit(tuple(map(self._with_recordings, tasks)))
+
+    def _with_recordings(self, task):
+        """As the leader does. A simulated job needs only the keys."""
+        test = self.home.state.case_tests.with_job(task.fence)
+        return task if test is None else task._replace(recordings=test.job.keys)
+
     def look(self):
         """All tasks of a queue can share a worker."""
         if self.closed or not self.workers:
@@ -167,18 +179,21 @@ class QueuePool(DeskPool):
         yield 0.1
 
     def _start(self, attempt, worker):
-        if attempt.task.kind is not AttemptKind.WALKER:
+        if attempt.task.kind is AttemptKind.NODE:
             super()._start(attempt, worker)
             return
         attempt.state, attempt.worker = "running", worker
         attempt.run += 1
         self.home.post(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
-        on_end, walk = partial(self._end_walker, attempt), partial(self._walk, attempt.task)
-        walker = SimWalker(self.home, attempt, self._desk.numbers, on_end, walk)
-        self._desk.reporters[worker, *attempt.key] = walker
-        walker.start([])
+        arguments = (self.home, attempt, self._desk.numbers, partial(self._end_attempt, attempt))
+        if attempt.task.is_in_test:
+            reporter = SimJob(*arguments, self._keep)
+        else:
+            reporter = SimWalker(*arguments, partial(self._walk, attempt.task))
+        self._desk.reporters[worker, *attempt.key] = reporter
+        reporter.begin()
 
-    def _end_walker(self, attempt, message):
+    def _end_attempt(self, attempt, message):
         attempt.state = "ended"
         self.home.post(message)
 

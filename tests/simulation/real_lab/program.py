@@ -63,6 +63,7 @@ class Program:
         places: The stage that calls each tool; None if its call is switched off.
         has_loop: Whether its own code tries a failed call again.
         broken_keys: The item for which a stage raises.
+        first_line: What the first stage does before its calls.
     """
 
     bank: str
@@ -75,6 +76,7 @@ class Program:
     prompt: int = 0
     parsing: dict = field(default_factory=lambda: dict.fromkeys(STAGES, 0))
     broken_keys: dict = field(default_factory=dict)
+    first_line: str = ""
 
     @property
     def tools(self):
@@ -93,6 +95,8 @@ class Program:
         text = _TOOLS.format(bank=self.bank, model=self.model, code=self.code, limit=MAX_UNASKED)
         for source, name in itertools.pairwise(("tickets", *STAGES)):
             lines = [f"    ticket[{tool!r}] = {calls[tool]}" for tool in TOOLS if self.places[tool] == name]
+            if self.first_line and name == STAGES[0]:
+                lines.insert(0, f"    {self.first_line}")
             text += _STAGE.format(
                 name=name,
                 source=source,

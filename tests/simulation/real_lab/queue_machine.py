@@ -1,7 +1,11 @@
-"""The same user at a queue: each accepted case ends, and acts as an ordinary run of it alone would on its version."""
+"""The same user at a queue: each accepted case ends, and acts as an ordinary run of it alone would on its version.
+
+The user also tests changes on past cases. Such a test ends, and the bank never hears of it.
+"""
 
 import json
 from collections import Counter
+from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import replace
 from functools import partial
@@ -10,6 +14,7 @@ from threading import Barrier
 
 import hexdag_lab as hx
 from tests.simulation.real_lab.bank import Bank
+from tests.simulation.real_lab.gate import Gate
 from tests.simulation.real_lab.machine import AMOUNTS, MAX_DECISIONS, Machine, move
 from tests.simulation.real_lab.oracle import Violation, require
 from tests.simulation.real_lab.program import STAGES
@@ -32,9 +37,14 @@ class QueueMachine(Machine):
         self.disturbed = set()  # by an outage, a correction or a no
         self.ended = {}  # by key: its state and orders by then
         self.orders_read = 0
+        self.gate = Gate()
         desk = self.kernel.lab.queue("desk", self.graph(), concurrency=self.random.choice([None, 1, 2]))
         desk.add(self.cases())
         return desk
+
+    def close(self):
+        self.gate.close()
+        super().close()
 
     def graph(self, *others):
         return hx.Dag.of(*others, *self.program.stages(self.folder).values())
@@ -251,6 +261,115 @@ class QueueMachine(Machine):
         self.story.append("restart the lab")
         self.disturbed.add(key)
         self.run = self.kernel.restart(self.run)
+
+    # -- tests of proposals
+
+    def propose_for_test(self, first_line=None):
+        """Return an open proposal that changes what the stages send, and its program."""
+        current, program = self.program, deepcopy(self.program)
+        program.first_line = first_line or current.first_line
+        program.fee += self.random.choice([0, 1])
+        program.code += self.random.choice([0, 1])
+        program.prompt += 1
+        program.parsing[STAGES[0]] += 1
+        self.program = program
+        change = hx.Changeset.between(self.run.dag, self.graph())
+        self.program = current
+        return self.run.propose(change), program
+
+    @contextmanager
+    def testing(self, what, first_line=None):
+        """Test a change on all done cases, and yield its proposal and its program while the test runs."""
+        if not self.keys_in("done"):
+            self.settle_cases()
+        keys = self.keys_in("done")
+        if self.random.random() < 0.5:
+            self.run.rate(keys[0], "good")
+        proposal, program = self.propose_for_test(first_line)
+        self.story.append(f"test {proposal.id} on {keys}{what}")
+        books = self.books_of(keys)
+        proposal.test(len(keys))
+        try:
+            yield proposal, program
+        finally:
+            self.gate.opened.set()
+        self.wait_for_test(proposal.id)
+        require(self.books_of(keys) == books, "test acts", f"{books} became {self.books_of(keys)}")
+        if self.run.state.proposals[proposal.id].state == "OPEN":
+            self.run.proposals[proposal.id].withdraw()
+
+    def books_of(self, keys):
+        cases = self.run.cases
+        return {key: (self.orders_of(key), cases[key].state, cases[key].cost, len(cases[key].actions)) for key in keys}
+
+    def wait_for_test(self, id_):
+        try:
+            self.run.proposals[id_].last_test.wait(PATIENCE)
+        except TimeoutError as error:
+            raise Violation("stuck", error) from None
+        test = self.run.state.case_tests.latest(id_)
+        runs = [stored.run.outcome for case in test.cases.values() for stored in (*case.proposed, *case.current)]
+        self.story.append(f"  the test has ended after {len(runs)} runs: {runs} {test.why}")
+
+    def settle_cases(self):
+        """Add plain tickets until one is done."""
+        while not self.keys_in("done"):
+            self.send_tickets(f"add {self.new_ticket(min(AMOUNTS))} for a test")
+            self.decide_all()
+
+    def expect_all_runs(self, id_):
+        test = self.run.state.case_tests.latest(id_)
+        require(not test.why and all(case.proposed for case in test.cases.values()), "test cut short", test)
+
+    @move(3)
+    def try_change(self):
+        with self.testing("") as (proposal, _):
+            pass
+        self.expect_all_runs(proposal.id)
+
+    @move(1)
+    def try_unmarked_write(self):
+        line = f"post({self.bank.url!r}, [hx.context().item, 'mail', dict(text='unmarked'), 0])"
+        with self.testing(", with a write that is no tool", line):
+            pass
+
+    @contextmanager
+    def in_a_test(self, what):
+        """The proposed code waits at the gate until the end of the block."""
+        with self.testing(f", and meanwhile {what}", f"httpx.get({self.gate.lock()!r}, timeout=None)") as tested:
+            require(self.gate.reached.wait(PATIENCE), "stuck", "the test does not start")
+            yield tested
+
+    @move(1)
+    def restart_in_a_test(self):
+        with self.in_a_test("restart the lab") as (proposal, _):
+            self.run = self.kernel.restart(self.run)
+        self.expect_all_runs(proposal.id)
+
+    @move(1)
+    def edit_in_a_test(self):
+        with self.in_a_test("edit the queue"):
+            self.edit_prompt()
+
+    @move(1)
+    def approve_in_a_test(self):
+        with self.in_a_test("approve it") as (proposal, program):
+            proposal.vote(ME, "approve")
+            require(proposal.wait(PATIENCE) == "APPLIED", "edit refused", proposal)
+            self.program = program
+            self.note_version()
+
+    @move(1)
+    def add_in_a_test(self):
+        with self.in_a_test("let real cases run") as (proposal, _):
+            self.add_tickets()
+            try:
+                self.run.feed.wait(lambda _: not self.keys_in("waiting", "running"), PATIENCE)
+            except TimeoutError:
+                raise Violation("stuck", "real cases wait for a test") from None
+        self.expect_all_runs(proposal.id)
+
+    # -- decisions
 
     def vote(self, proposal):
         key = proposal.step.item
