@@ -106,6 +106,7 @@ class ProposalHandle(ProposalView):
         self._connection, self._run_id, self._id = connection, run_id, id_
         self._pin = connection.feed(run_id).pin()  # keeps the run in memory
         self._viewer = connection.owner.id
+        self._read = connection.client.reader(run_id)
         if id_ not in self._state.proposals:
             raise unknown_id("proposal", id_, run_id, self._state.proposals)
 
@@ -121,7 +122,7 @@ class ProposalHandle(ProposalView):
     def view(self) -> ProposalView:
         """A read-only snapshot of the proposal."""
         state = self._state
-        return ProposalView(state.proposals[self._id], state, self._viewer)
+        return ProposalView(state.proposals[self._id], state, self._viewer, read=self._read)
 
     @property
     def run_state(self) -> RunState:

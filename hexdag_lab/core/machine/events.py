@@ -86,6 +86,7 @@ from .steps.events import KeysRenamed as KeysRenamed
 from .steps.events import MatchClosed as MatchClosed
 from .steps.events import NodeParked as NodeParked
 from .steps.events import NodeUnparked as NodeUnparked
+from .steps.events import RequestReplaced as RequestReplaced
 from .steps.events import SlotAwaited as SlotAwaited
 from .steps.events import StepEnded as StepEnded
 from .steps.events import StepReached as StepReached
@@ -1008,7 +1009,7 @@ AnyEvent = (
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
-    | CallReferred | ChangeReferred
+    | CallReferred | ChangeReferred | RequestReplaced
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
@@ -1022,7 +1023,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
+    RequestReplaced, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

@@ -314,6 +314,8 @@ class Proposal:
     tests_ended  how often agents were asked to vote again, because its test had ended
     approval_changes  the tools whose `approve=` it touches;  edited_actions  those that act, and whose code it edits.
                  Both are empty in the journals of releases that did not record them
+    replaced_by  the request that asks for its call again, with a message that came before the action began. The state
+                 stays APPLIED if it had been approved, but that yes has started nothing
     """
 
     id: str
@@ -366,6 +368,7 @@ class Proposal:
     tests_ended: int = 0
     approval_changes: tuple[ApprovalChange, ...] = ()
     edited_actions: tuple[str, ...] = ()
+    replaced_by: str = ""
 
     @property
     def touches_approve(self) -> bool:
@@ -436,7 +439,7 @@ class Proposal:
     @property
     def was_done(self) -> bool:
         """Whether a person has decided that its call gets the result of an earlier one."""
-        return self.call is not None and self.state is ProposalState.SUPERSEDED
+        return self.call is not None and self.state is ProposalState.SUPERSEDED and not self.replaced_by
 
     @property
     def changes_graph(self) -> bool:
@@ -522,7 +525,7 @@ class Proposal:
             return Tally(Opinion(Verdict.NO, self.why), (), ())
         at = now if self.decided_at is None else self.decided_at
         opinion = opinion_of(policy, self.cast(), self.electorate, at)
-        if self.was_done:
+        if self.call is not None and self.state is ProposalState.SUPERSEDED:
             opinion = Opinion(Verdict.NO, self.why)
         earned = policy.weights(self.electorate) if policy.learns() else {s.id: s.weight for s in self.electorate.seats}
         weights = tuple((seat.id, earned.get(seat.id, Fraction(0))) for seat in self.electorate.seats)

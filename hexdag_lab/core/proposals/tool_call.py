@@ -6,8 +6,11 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.codec import record
-from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.base.errors import AlreadyDecided, Refused
+from hexdag_lab.core.runs.correction import Correction
 from hexdag_lab.core.runs.steps import call_text
+
+NEW_MESSAGE = "a new or edited message has come"
 
 
 @record
@@ -45,6 +48,10 @@ class ProposedCall:
         editable: The JSON schemas of the arguments that can be corrected, as a JSON object; empty if none can.
         has_edited: Whether the tool has `edited=`, by which its caller learns of a correction.
         tells_model: Whether a model has asked for it, and would be told of a correction in the result instead.
+        first_message: The key of the oldest case that waited behind its own when it was made; empty if none did.
+            `last_message` is that of the newest. Only these two are stored, since thousands may lie between them.
+        replaces: The request for the same call that a message has ended. `replacements` counts all such before it.
+        earlier_correction: What the approver of such a request had changed. It is only shown.
     """
 
     node: str
@@ -63,10 +70,16 @@ class ProposedCall:
     editable: str = ""
     has_edited: bool = False
     tells_model: bool = False
+    first_message: str = ""
+    last_message: str = ""
+    replaces: str = ""
+    replacements: int = 0
+    earlier_correction: Correction | None = None
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""
-        return replace(self, arguments="", injected="", done_before=(), earlier=None, editable="")
+        call = replace(self, arguments="", injected="", done_before=(), earlier=None, editable="")
+        return replace(call, first_message="", last_message="", earlier_correction=None)
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
@@ -82,6 +95,14 @@ def only_by_its_node(proposal: str, what: str) -> Refused:
     text = f"{proposal} is a call of a tool, which only its node can make, so it cannot be {what}"
     fix = "approve or reject it while it is open; afterwards, run.rerun(node) lets the node ask again"
     return Refused(text, rule="tool-call", fix=fix)
+
+
+def replaced_call(proposal: str, latest: str) -> AlreadyDecided:
+    """Return the refusal of a vote on a request that a message has replaced."""
+    text = f"no vote on {proposal} counts any longer, because {NEW_MESSAGE} since it was made"
+    return AlreadyDecided(
+        text, rule="replaced", fix=f"read the messages on {latest}, which replaces it, and vote there"
+    )
 
 
 def unread_call(proposal: str, voter: str) -> Refused:

@@ -46,7 +46,7 @@ from hexdag_lab.pickling.ship import parameters_of
 from hexdag_lab.ports import StoreAway
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.question_view import QuestionView
-from hexdag_lab.runtime.publish.run_view import ProposalView, RunView
+from hexdag_lab.runtime.publish.run_view import ProposalView, RunView, reader_of
 from hexdag_lab.runtime.publish.tested_cases import CasesResult
 from hexdag_lab.runtime.thread import on_thread, started
 from hexdag_lab.worker.context import check_printable
@@ -226,7 +226,8 @@ class AgentRunner:
         if own.vote is None:
             return self._absent(run, proposal, agent, NOT_HERE)
         try:
-            context = self.context(run, agent, view, ProposalView(view.state.proposals[proposal], view.state, agent))
+            shown = ProposalView(view.state.proposals[proposal], view.state, agent, read=reader_of(view))
+            context = self.context(run, agent, view, shown)
             answer = await self._call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent

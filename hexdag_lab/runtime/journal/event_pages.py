@@ -28,7 +28,7 @@ _OF_QUEUES = (
     ev.CaseJobChanged, ev.CaseTestCharged, ev.CaseTested,
     ev.WalkerChanged, ev.CasesArchived, ev.HooksSeen, ev.AgentCalled, ev.QuestionAsked, ev.QuestionAnswered,
     ev.ProposalOpened, ev.BallotCast, ev.CallReferred, ev.ProposalApproved, ev.ProposalApplied, ev.ProposalRejected,
-    ev.ProposalExpired, ev.ProposalWithdrawn, ev.StepsDropped, ev.NodeFailed,
+    ev.ProposalExpired, ev.ProposalWithdrawn, ev.StepsDropped, ev.NodeFailed, ev.RequestReplaced, ev.ProposalSuperseded,
 )  # fmt: skip
 
 

@@ -41,6 +41,7 @@ from hexdag_lab.core.machine.steps.announced import is_decided
 from hexdag_lab.core.machine.steps.shown_data import waiting_intent
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import Items
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
@@ -54,6 +55,7 @@ from hexdag_lab.scores.metrics import Metrics, numbers_from_json
 from hexdag_lab.serialization.preview import NONE, Preview, preview_of
 
 from .call_list import CallList
+from .call_messages import describe_messages, message_keys
 from .case_passes import was_stage
 from .cases import Case, CaseList, CaseReader
 from .item_list import ItemList, ItemReader
@@ -74,6 +76,10 @@ _NO_CALL_LIST = CallList()
 
 def nothing(node: str) -> None:
     """`Measured` of a moment in the past."""
+
+
+def _read_nothing(node: str, fence: int, kept: Kept) -> Any:
+    raise HexdagError("this view of a proposal reads no values; use lab.proposal(id)")
 
 
 def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
@@ -153,10 +159,14 @@ class ProposalView:
         proposal: The proposal.
         state: The state of its run.
         viewer: The agent who looks at it, and may not see sealed ballots. None sees everything.
+        read: Reads the values of its `messages`.
     """
 
-    def __init__(self, proposal: Proposal, state: RunState, viewer: str | None = None) -> None:
+    def __init__(
+        self, proposal: Proposal, state: RunState, viewer: str | None = None, *, read: Read = _read_nothing
+    ) -> None:
         self._moment, self._viewer = (visible_to(state, proposal, viewer), state), viewer
+        self._read = read
 
     @property
     def _proposal(self) -> Proposal:
@@ -246,6 +256,22 @@ class ProposalView:
             return step
         arguments = step.arguments | correction.values
         return replace(step, arguments=arguments, proposed_arguments=step.arguments, corrected_by=correction.by)
+
+    @property
+    def messages(self) -> list[Any]:
+        """For the call of a case, the values of the messages that wait in its group, the oldest first.
+
+        The case had not read them when it asked. A further one replaces this request: `other` then names the new one.
+        """
+        call = self._proposal.call
+        if call is None or not call.last_message:
+            return []
+        cases = self._cases
+        return [cases[key].value for key in message_keys(cases, call)]
+
+    @property
+    def _cases(self) -> CaseList:
+        return RunView(self._state, self._read, self._viewer).cases
 
     @property
     def earlier_step(self) -> RecordedStep | None:
@@ -419,6 +445,11 @@ class ProposalView:
         why = f": {self.why}" if self.terminal and self.state is not ProposalState.APPLIED and self.why else ""
         if self.effect is not None and self.effect.not_undone and not why:
             why = f"; {self.effect.warning}"
+        call = self._proposal.call
+        if self._proposal.replaced_by and not why:
+            why = f"; not run, because {NEW_MESSAGE}, and {self.other} shows it"
+        elif call is not None and call.last_message and (messages := describe_messages(self._cases, call)):
+            why += f"; {messages}"
         return safe_line(f"<Proposal {self.id} by {self.proposer}: {self.state}, {self.summary}{why}>")
 
 
@@ -596,7 +627,7 @@ class RunView:
     def proposals(self) -> Mapping[str, ProposalView]:
         """All proposals by id, in the order they were made."""
         found = sorted(self.state.proposals.values(), key=lambda p: (p.at, p.id))
-        return {p.id: ProposalView(p, self.state, self._viewer) for p in found}
+        return {p.id: ProposalView(p, self.state, self._viewer, read=self._read) for p in found}
 
     def diff(self, old: int, new: int) -> Diff:
         """Return the differences between the versions with the numbers `old` and `new`."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE
 
 MAX_KEYS = 3  #: that a sentence lists
 
@@ -33,6 +34,7 @@ CaseEvent = (
     | ev.CaseReceived
     | ev.DeadlinesPassed
     | ev.ListenerLeft
+    | ev.RequestReplaced
 )
 
 
@@ -71,6 +73,8 @@ def _about_message(event: CaseEvent) -> str:
             return f"case {event.key} received {event.message}"
         case ev.CaseReceived():
             return f"case {event.key} goes on without a message"
+        case ev.RequestReplaced():
+            return f"{event.other} replaces {event.proposal}, because {NEW_MESSAGE}"
     return ""
 
 

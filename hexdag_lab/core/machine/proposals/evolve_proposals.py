@@ -12,7 +12,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.evolve_turns import without_failure
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import TERMINAL, Proposal, ProposalState
-from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 from hexdag_lab.core.votes.signed import Proof
@@ -106,6 +106,21 @@ def referred(state: RunState, e: ev.CallReferred | ev.ChangeReferred) -> RunStat
     return _with_proposal(state, e.proposal, electorate=_replace(electorate, is_trusted=False, needs_person=e.why))
 
 
+def request_replaced(state: RunState, e: ev.RequestReplaced) -> RunState:
+    electorate = state.proposals[e.other].electorate
+    assert electorate is not None
+    voters = {seat.id for seat in electorate.seats}
+    cast = (ballot for ballot in state.proposals[e.proposal].ballots if ballot.present and ballot.voter in voters)
+    # A signature names its proposal, so it stays with the old one.
+    objections = tuple(_replace(ballot, proof=None) for ballot in cast if ballot.choice in OBJECTIONS)
+    state = _with_proposal(state, e.other, ballots=objections)
+    state = _with_proposal(state, e.proposal, replaced_by=e.other, other=e.other)
+    steps = state.steps
+    for id_ in sorted(steps.awaited[e.proposal]):
+        steps = steps.with_entry(_replace(steps.entries[id_], request=e.other))
+    return _with_credit(state._replace(steps=steps), e.proposal, e.at)
+
+
 def advice_given(state: RunState, e: ev.AdviceGiven) -> RunState:
     old = state.proposals[e.proposal]
     new = e.advice
@@ -173,6 +188,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ToolPolicySet: tool_policy_set,
     ev.CallReferred: referred,
     ev.ChangeReferred: referred,
+    ev.RequestReplaced: request_replaced,
     ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,
 }

@@ -22,7 +22,7 @@ from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.machine.studies.requests import pass_on_review, proposals_of
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.steer import End, Move
-from hexdag_lab.core.proposals.tool_call import only_by_its_node
+from hexdag_lab.core.proposals.tool_call import only_by_its_node, replaced_call
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
@@ -53,7 +53,7 @@ from .holding import note_answer
 from .kinds import checked, rules_for
 from .other_results import forged
 from .renewal import renewal, renewal_id, with_renewal
-from .tool_voters import callers_of, refer_if_needed
+from .tool_voters import callers_of, latest_request, refer_if_needed
 
 REST = "the run rests"  #: the `cause` of proposals that an agent makes in answer to the end of a run
 HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
@@ -313,6 +313,8 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     proposal = step.state.proposals.get(m.proposal)
     if proposal is None:
         return step.reply(_unknown(m.proposal))
+    if proposal.replaced_by:
+        return step.reply(replaced_call(proposal.id, latest_request(step.state, proposal).id))
     old = proposal.cast().get(m.by)
     if _is_as_voted(step.state, proposal, m):
         return step.reply(True)  # a button and then a cell say the same

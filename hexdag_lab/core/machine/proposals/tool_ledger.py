@@ -158,7 +158,7 @@ def _review_of(proposal: Proposal) -> str | None:
     """Return whether a person has confirmed or overruled the agents' yes; empty if neither, None if not known yet."""
     assert proposal.electorate is not None
     verdict = opinion_of_reviewers(proposal.cast(), proposal.electorate).verdict
-    if verdict is Verdict.NO:
+    if verdict is Verdict.NO or proposal.replaced_by:  # the new request is reviewed in its place
         return ""
     if not proposal.terminal:
         return None

@@ -97,6 +97,13 @@ def _secret_draw(step: Step, proposal: Proposal) -> Fraction:
     return Fraction(int.from_bytes(hash_of((subject, signed.mac))[:8]), 2**64)
 
 
+def latest_request(state: RunState, proposal: Proposal) -> Proposal:
+    """Return the request that stands for a call now: this one, unless messages have replaced it."""
+    while proposal.replaced_by:
+        proposal = state.proposals[proposal.replaced_by]
+    return proposal
+
+
 def late_votes(state: RunState) -> list[ef.AskVote]:
     """Return the requests to the agents that have yet to vote on calls which a person has decided."""
     waiting = (state.proposals[id_] for account in state.tools.accounts.values() for id_ in account.waiting)

@@ -18,11 +18,17 @@ from .proposals import open_vote
 
 def open_tool_vote(step: Step, call: ProposedCall) -> str:
     """Open the vote on a call, and return the id of its proposal."""
+    proposal = proposal_for(step, call)
+    open_vote(step, proposal)
+    return proposal.id
+
+
+def proposal_for(step: Step, call: ProposedCall) -> Proposal:
     state = step.state
     number = state.tools.opened + 1
     while (id_ := call_id(state.run, number)) in state.proposals:
         number += 1
-    proposal = Proposal(
+    return Proposal(
         id=id_,
         by=MOVED,
         changeset=Changeset(state.dag.digest),
@@ -33,8 +39,6 @@ def open_tool_vote(step: Step, call: ProposedCall) -> str:
         node=call.node,
         call=call,
     )
-    open_vote(step, proposal)
-    return id_
 
 
 def set_tool_policy(step: Step, m: ms.SetToolPolicy) -> None:

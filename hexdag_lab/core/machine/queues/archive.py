@@ -112,9 +112,18 @@ def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
         unbilled=ledger.unbilled.delete(*(call.response for call in calls if _is_unbilled(state, call))),
     )
     # A late vote or a judgement needs its request, so those are only compressed.
-    requests = [step.request for case in cases for step in case.steps if step.request]
+    requests = [id_ for case in cases for step in case.steps for id_ in _requests_of(state, step)]
     state = state._replace(proposals=pack(state.proposals, requests), questions=pack(state.questions, requests))
     return state._replace(queue=queue, ledger=ledger, steps=_without_steps(state.steps, cases))
+
+
+def _requests_of(state: RunState, step: StepEntry) -> Iterator[str]:
+    """Yield its request, and those that messages have replaced."""
+    id_ = step.request
+    while id_:
+        yield id_
+        vote = state.proposals.get(id_)
+        id_ = "" if vote is None or vote.call is None else vote.call.replaces
 
 
 def _is_unbilled(state: RunState, call: CallReceipt) -> bool:

@@ -7,8 +7,10 @@ of a line runs. The others wait *behind* it, and it can take them as messages. S
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.tool_call import ProposedCall
 from hexdag_lab.core.runs.cases import CaseRecord, Listener
 
 from .state import QueueState
@@ -26,6 +28,29 @@ def waiting_messages(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord
     for key in line:
         if key != case.key and not queue.cases[key].leases:
             yield queue.cases[key]
+
+
+def with_messages(queue: QueueState, call: ProposedCall) -> ProposedCall:
+    """Return the call of a case with the messages that wait behind that case now."""
+    case = queue.cases[call.item]
+    first = next(waiting_messages(queue, case), None)
+    if first is None:
+        return call
+    return replace(call, first_message=first.key, last_message=queue.lines[case.group][-1])
+
+
+def messages_of(queue: QueueState, call: ProposedCall) -> list[CaseRecord]:
+    """Return the messages that a request shows, the oldest first. Some may be small rows.
+
+    These waited when it was made. Those that people have taken away since, by `cancel` or `done=True`, are left out."""
+    first = queue.case(call.first_message)
+    message = queue.case(call.last_message)
+    messages = []
+    while first is not None and message is not None and message.number >= first.number:
+        if message.state == "waiting" or message.leases or message.received_by:
+            messages.append(message)
+        message = queue.case(message.previous)
+    return messages[::-1]
 
 
 def earlier_cases(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:

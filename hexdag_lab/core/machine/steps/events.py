@@ -62,6 +62,15 @@ class StepsDropped(Event):
 
 
 @record
+class RequestReplaced(Event):
+    """The steps that wait for the vote on a call wait for an `other` one from now on. Only objections carry over."""
+
+    node: str
+    proposal: str
+    other: str
+
+
+@record
 class ActionsReleased(Event):
     """A person has said that a node does not repeat the work of some gone items, or of other nodes."""
 

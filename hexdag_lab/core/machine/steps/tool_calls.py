@@ -10,6 +10,7 @@ from dataclasses import replace
 from hashlib import sha256
 
 from hexdag_lab.core.machine.proposals.tool_votes import approvers, open_tool_vote, rejection_text
+from hexdag_lab.core.machine.queues.groups import with_messages
 from hexdag_lab.core.machine.queues.retries import earlier_in_other_stage
 from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
@@ -346,6 +347,8 @@ class AnnouncedCall(AnnouncedStep):
             has_edited=intent.has_edited,
             tells_model=is_of_model and not intent.has_edited,
         )
+        if intent.place.stage:
+            call = with_messages(queue_of(self.step.state), call)
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])
 

@@ -1,0 +1,74 @@
+"""Replaces the requests of a case when its group gets a message, so that no yes is given or used without it.
+
+A step stays in `steps.waits` until its action starts, also after a yes. It is pointed to the new request in the commit
+that adds the message. So no later moment has to check for messages, and no worker is woken.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.proposals.apply_proposal import MOVED, end, missing_votes
+from hexdag_lab.core.machine.proposals.proposals import settle
+from hexdag_lab.core.machine.proposals.tool_voters import electorate_of_call
+from hexdag_lab.core.machine.proposals.tool_votes import proposal_for
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall
+
+from .groups import with_messages
+from .table import queue_of, waiting_steps
+
+MAX_REPLACEMENTS = 3  #: after these only people decide, or a sender could try texts until an agent says yes
+
+_APPROVED = (ProposalState.APPROVED, ProposalState.APPLIED)
+
+
+def replace_requests(step: Step) -> None:
+    """Call this after each decision. However many messages that has added, a request is replaced once."""
+    queue = queue_of(step.state)
+    offered = filter(None, map(queue.cases.get, _offered_keys(step)))
+    groups = dict.fromkeys(case.group for case in offered if case.is_behind and case.state == "waiting")
+    for group in groups:
+        case = queue.cases[queue.lines[group][0]]
+        for id_ in dict.fromkeys(entry.request for entry in waiting_steps(step.state, case)):
+            old = step.state.proposals.get(id_)
+            if old is not None and old.call is not None and (not old.terminal or old.state in _APPROVED):
+                _replace_request(step, old, with_messages(queue, _asked_again(old, old.call)))
+
+
+def _offered_keys(step: Step) -> Iterator[str]:
+    for event in step.events:
+        if isinstance(event, ev.CasesAdded):
+            yield from (case.key for case in event.cases)
+        elif isinstance(event, ev.CaseRetried):  # a cancelled message is back
+            yield event.key
+
+
+def _asked_again(old: Proposal, call: ProposedCall) -> ProposedCall:
+    call = replace(call, replaces=old.id, replacements=call.replacements + 1)
+    if (correction := old.correction) is not None:  # no agent may let the uncorrected arguments run after all
+        why = f"{correction.by} had corrected it before a message came"
+        return replace(call, earlier_correction=correction, needs_person=why)
+    if call.replacements >= MAX_REPLACEMENTS and not call.needs_person:
+        return replace(call, needs_person=f"messages have replaced it {MAX_REPLACEMENTS} times or more")
+    return call
+
+
+def _replace_request(step: Step, old: Proposal, call: ProposedCall) -> None:
+    assert old.electorate is not None
+    new = proposal_for(step, call)
+    electorate = electorate_of_call(step.state, new, call)
+    if old.state not in _APPROVED:  # or each message would put off the deadline
+        electorate = replace(electorate, opened_at=old.electorate.opened_at)
+    if old.electorate.needs_person and not electorate.needs_person:  # a message is no way around a spot check
+        electorate = replace(electorate, needs_person=old.electorate.needs_person, is_trusted=False)
+    step.emit(ev.ProposalMade, proposal=replace(new, electorate=electorate))
+    step.emit(ev.RequestReplaced, node=call.node, proposal=old.id, other=new.id)
+    if not old.terminal:
+        end(step, ev.ProposalSuperseded, old.id, f"{NEW_MESSAGE}, and {new.id} shows it", MOVED, other=new.id)
+    step.emit(ev.ProposalOpened, proposal=new.id, by=new.by)
+    settle(step, new.id)
+    step.effects += missing_votes(step.state.proposals[new.id])
