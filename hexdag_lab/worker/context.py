@@ -42,6 +42,7 @@ from .failures import MAX_MESSAGE
 from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
 from .reporter.attempt_calls import CallScope
+from .steps.earlier import EarlierCases, earlier_cases
 from .steps.receiving import checked_seconds, receive
 from .steps.scope import StepScope, current_scope
 from .steps.scope import Suspend as Suspend
@@ -166,6 +167,7 @@ class RunContext:
     item: Any = None
     _item_failures: int | None = field(default=None, repr=False)  # None outside of an item
     _earlier: EarlierCalls = field(init=False, repr=False)
+    _earlier_cases: EarlierCases | None = field(default=None, init=False, repr=False)
     _replayed: dict[str, str] = field(default_factory=dict, init=False, repr=False)  # in a study: its decisions
 
     def __post_init__(self) -> None:
@@ -408,6 +410,20 @@ class RunContext:
             >>> reply = hx.context().receive(timedelta(days=3))
         """
         return receive(self._scope_here(), checked_seconds(seconds))
+
+    @property
+    def earlier(self) -> EarlierCases:
+        """In a queue with `group=`, the latest 100 cases of this case's group before it, the oldest first.
+
+        Each has `key`, `value`, `state`, `results`, `actions` and `received_by`, and is loaded only if it is used.
+        Without a group, and in a dry run or a trial, there are none.
+
+        Example:
+            >>> history = [case.value["text"] for case in hx.context().earlier[-10:]]
+        """
+        if self._earlier_cases is None:
+            self._earlier_cases = earlier_cases(self._scope)
+        return self._earlier_cases
 
     def _answered(self, ask: Ask, id_: str) -> Question:
         scope = self._scope_here()

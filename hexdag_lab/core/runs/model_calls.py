@@ -21,6 +21,7 @@ from hexdag_lab.core.dag.options import exact
 
 from .attempt_kind import WALKER, AttemptKind
 from .cases import CaseLeases, WalkerReport
+from .earlier import EarlierRecord, EarlierRequest
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
@@ -310,6 +311,7 @@ class CallReport:
         routes: Those that the attempt has not reported yet.
         steps: Its tool calls and questions.
         pace: Its calls that wait because of a provider's rate limit.
+        of_earlier: A request of `ctx.earlier`. Such a report has nothing else.
     """
 
     intents: tuple[CallIntent, ...] = ()
@@ -320,6 +322,7 @@ class CallReport:
     of_map: MapReport | None = None
     pace: SlotRequest | None = None
     of_cases: WalkerReport | None = None
+    of_earlier: EarlierRequest | None = None
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse", "fail"]
@@ -349,6 +352,7 @@ class Grants(NamedTuple):
     steps: tuple[StepGrant, ...] = ()
     items: int | ItemLease | CaseLeases = 1
     pace: PaceReply | None = None
+    earlier: tuple[EarlierRecord, ...] = ()
 
 
 @record

@@ -22,6 +22,7 @@ from hexdag_lab.core.machine.events import AnyEvent, NodeKept
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord
+from hexdag_lab.core.runs.earlier import EarlierRecord
 from hexdag_lab.core.runs.files import Site
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -34,6 +35,7 @@ from hexdag_lab.runtime.artifacts.stored_surroundings import RunSurroundings
 from hexdag_lab.runtime.thread import cancelled
 from hexdag_lab.worker.failures import failure_of
 
+from .earlier import checked_record
 from .recordings import with_recordings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process
@@ -100,6 +102,9 @@ class EffectHandlers:
                     await self._pool.withdraw(run, effect.attempts)
                 case ef.Hold():
                     await self._pool.hold(run, effect.attempts)
+                case ef.Answer(content=Grants() as grants) if grants.earlier:
+                    earlier = [await self._checked_earlier(record) for record in grants.earlier]
+                    await self._pool.answer(run, effect._replace(content=Grants(earlier=tuple(earlier))))
                 case ef.Answer(content=Grants() as grants) if grants.steps or isinstance(grants.items, CaseLeases):
                     checked = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
                     if isinstance(leases := grants.items, CaseLeases):
@@ -135,6 +140,11 @@ class EffectHandlers:
         except HexdagError as error:
             return case._replace(failure=failure_of(error))
         return case
+
+    async def _checked_earlier(self, record: EarlierRecord) -> EarlierRecord:
+        if record.small_row is None:
+            return checked_record(record, self._shipping)
+        return await asyncio.to_thread(checked_record, record, self._shipping)
 
     async def _end(self, run: str, state: RunState) -> None:
         """Let the pool delete the data of a resting run, except for results that exist nowhere else."""

@@ -15,6 +15,7 @@ from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.queues.archive import PageEntry, WholeCase, gather_case
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.cases import CaseRecord
 
 from .item_list import ReadBatch
@@ -51,6 +52,12 @@ def whole_row(row: CaseRecord, read: ReadBatch) -> CaseRecord:
         return row
     stored: CaseRecord = _read_part(row, "row", read)
     return stored._replace(has_changed=row.has_changed)  # a key can be flagged at any time
+
+
+def steps_in_page(row: CaseRecord, read: ReadBatch) -> tuple[StepEntry, ...]:
+    """Return the steps of an archived case, without its model calls."""
+    steps: tuple[StepEntry, ...] = _read_part(row, "steps", read)
+    return steps
 
 
 def all_calls(state: RunState, read: ReadBatch) -> Iterator[CallEntry]:

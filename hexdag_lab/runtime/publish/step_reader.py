@@ -11,7 +11,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.steps.record import StepEntry, actions_that_ran
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeRecord
@@ -72,14 +72,9 @@ class StepReader:
         """Return the actions that have started, in all passes, in their order. `ids` chooses among the steps."""
         by_id = self._state.steps.entries
         chosen = by_id.values() if ids is None else [by_id[id_] for id_ in dict.fromkeys(ids) if id_ in by_id]
-        entries = sorted(chosen, key=lambda entry: (entry.seq, entry.at))
-        confirmed = {entry.origin: entry.outcome for entry in entries if entry.is_replay and entry.state == "done"}
         found = []
-        for entry in filter(_has_run, entries):
-            if entry.state != "done" and entry.id in confirmed:  # people have said that it was done
-                step = self._tool(replace(entry, state="done", outcome=confirmed[entry.id]))
-            else:
-                step = self._tool(entry)
+        for entry in actions_that_ran(chosen):
+            step = self._tool(entry)
             passes = self.passes(entry.node)
             found.append(replace(step, item=passes.item_of(passes.key_of_scope(entry.intent.place.root), step.item)))
         return found
@@ -198,11 +193,6 @@ class StepReader:
                 id=f"{call.id}/{index}",
                 why_no_text=call.why_no_text,
             )
-
-
-def _has_run(entry: StepEntry) -> bool:
-    has_raised = entry.intent.kind == "action" and entry.state == "raised"
-    return (entry.may_have_acted or has_raised) and not entry.is_replay
 
 
 def _renamed_tools(later: Sequence[RecordedStep], asked: set[str]) -> Iterator[RecordedStep]:

@@ -77,6 +77,7 @@ class DryCase:
         self.playback = Playback(past, recording.questions, recording.planned, finds_parting=recording.finds_parting)
         self.playback.give_up(recording.why_not)
         self.row = CaseRecord(past.row.key, past.row.number, past.row.value, past.row.digest, "running", leases=1)
+        self.row = self.row._replace(group=past.row.group, previous=past.row.previous)
         if recording.why_not:
             self.row = self.row._replace(state="cancelled")
 

@@ -57,6 +57,8 @@ class DryJob:
             self._tell_lab(message)
 
     def _report(self, report: CallReport) -> Grants | None:
+        if report.of_earlier is not None:
+            return self._link.report(report)
         for end in report.steps.ends:
             self._owners[end.id].playback.end_step(end)
         for receipt in report.receipts:

@@ -184,6 +184,7 @@ class LoadedStage:
     def _steps_for(self, held: HeldCase) -> CaseSteps:
         steps = held.steps = copy(self._steps)
         steps.held = held
+        steps.has_earlier_cases = bool(held.case.previous)
         steps.waiting_threads = set()
         steps.secrets = self._steps.secrets  # the environment is searched only once
         steps.read_input_ids = partial(self._input_ids, held)

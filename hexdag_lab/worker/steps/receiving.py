@@ -11,9 +11,11 @@ from typing import Any
 from hexdag_lab.core.base.errors import NotAllowed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.runs.cases import NO_GROUPS
+from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls.exchange import wait
-from hexdag_lab.pickling.pickler import made_of
+from hexdag_lab.pickling.pickler import Classes, made_of
 from hexdag_lab.serialization import stored
+from hexdag_lab.worker.reporter.attempt_calls import LabLink
 
 from .scope import StepScope
 
@@ -64,5 +66,10 @@ def receive(scope: StepScope, seconds: float | None) -> Any:
     assert grant.outcome is not None
     value = grant.outcome.value
     assert value is not None
-    with made_of(scope.attempt.classes):  # a large value has several blobs
-        return stored.read(value, lambda blob: calls.attempt.link.fetch(value._replace(sha256=blob)))
+    return read_value(value, calls.attempt.link, scope.attempt.classes)
+
+
+def read_value(kept: Kept, link: LabLink, classes: Classes) -> Any:
+    """Return a value of another case, made of the classes of a stage's own code."""
+    with made_of(classes):  # a large value has several blobs
+        return stored.read(kept, lambda blob: link.fetch(kept._replace(sha256=blob)))

@@ -72,6 +72,7 @@ class AttemptSteps:
         holds_scarce: Whether it holds a lease or a counted capability, for which others may wait.
         is_own_code: Tells whether an exception from here would reach the node's function.
         gone_items: As in `StepIntent`.
+        has_earlier_cases: In a queue, whether its case is not the first of its group.
         signal: What the attempt ends with, whatever its code makes of it.
         waiting_threads: Those that wait in place, or did when the signal came; none of a pool, which never end.
     """
@@ -86,6 +87,7 @@ class AttemptSteps:
     holds_scarce: bool = False
     is_own_code: Callable[[], bool] = bool
     gone_items: tuple[str, ...] = ()
+    has_earlier_cases: bool = False
     has_used_dry_run: bool = False
     signal: Suspend | Displaced | None = None
     tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)

@@ -9,6 +9,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.model_calls.amounts import amount_of
+from hexdag_lab.core.machine.queues import earlier
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallReport, Grants, dollars
@@ -23,7 +24,9 @@ ENDED = CallGrant("refuse", why="its test has ended")
 
 def on_message(step: Step, m: ms.Message, fence: int) -> None:
     test = step.state.case_tests.with_job(fence)
-    if isinstance(m, ms.CallsReported):
+    if isinstance(m, ms.CallsReported) and m.report.of_earlier is not None:
+        earlier.answer_request(step, m, m.report.of_earlier)
+    elif isinstance(m, ms.CallsReported):
         calls = (ENDED,) * len(m.report.intents) if test is None else _decide_calls(step, test, m.report)
         step.act(ef.Answer(m.worker, m.node, fence, m.number, Grants(calls, pace=m.pace)))
     elif isinstance(m, ms.Checkpointed):

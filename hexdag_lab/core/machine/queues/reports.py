@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, CaseState, StageE
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent, Wake
 
-from . import leases, walkers
+from . import earlier, leases, walkers
 from .commands import drop_requests, end_case
 from .groups import ready_listeners
 from .listening import drop_listeners, wake_listeners
@@ -32,6 +32,9 @@ from .wakes import wake_walker
 
 def on_report(step: Step, m: ms.CallsReported) -> None:
     """A stage's result is journaled before the first step of the next stage, which may be in the same report."""
+    if m.report.of_earlier is not None:
+        earlier.answer_request(step, m, m.report.of_earlier)
+        return
     submitted = queue_of(step.state).walkers.get(str(m.fence))
     if submitted is not None and not submitted.worker:  # it has overtaken its start
         walkers.start(step, submitted, m.worker)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
@@ -119,6 +121,24 @@ class StepEntry:
         if later.is_idempotent and not by_model:  # under the old key, the other side would drop a second message
             return False
         return is_same_but_for_prose(json.loads(own.arguments), json.loads(later.arguments))
+
+
+def actions_that_ran(steps: Iterable[StepEntry]) -> list[StepEntry]:
+    """Return the actions among some steps that have started, in all passes, in their order."""
+    entries = sorted({entry.id: entry for entry in steps}.values(), key=lambda entry: (entry.seq, entry.at))
+    confirmed = {entry.origin: entry.outcome for entry in entries if entry.is_replay and entry.state == "done"}
+    actions = []
+    for entry in filter(_has_run, entries):
+        if entry.state != "done" and entry.id in confirmed:  # people have said that it was done
+            actions.append(replace(entry, state="done", outcome=confirmed[entry.id]))
+        else:
+            actions.append(entry)
+    return actions
+
+
+def _has_run(entry: StepEntry) -> bool:
+    has_raised = entry.intent.kind == "action" and entry.state == "raised"
+    return (entry.may_have_acted or has_raised) and not entry.is_replay
 
 
 @wide
