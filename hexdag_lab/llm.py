@@ -53,6 +53,7 @@ from .agents.prompt_context import (
     operation_doc,
     proposal_text,
     tool_call_text,
+    unread_text,
 )
 from .agents.recordings import REVISION, NotRecorded
 from .agents.review_text import messages_text, own_proposal_text, words_of
@@ -84,7 +85,7 @@ from .core.votes.ballot import Ballot, Choice
 from .lab import Run
 from .runtime.agents.agent_runner import Context
 from .runtime.agents.prompts import change_prompts, find_prompts
-from .runtime.publish.call_context import conversation_before, why_call_is_private
+from .runtime.publish.call_context import conversation_before, unread_messages, why_call_is_unreadable
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
 from .worker.reporter.agent_link import AgentLink
@@ -508,7 +509,7 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
     """The prompt has nothing of the run's progress, which could show what a quicker person has decided."""
     call, state = proposal.call, context.run.state
     assert call is not None
-    if why := why_call_is_private(context.run, proposal):
+    if why := why_call_is_unreadable(context.run, proposal):
         return Ballot("abstain", f"a model may not read this call, because {why}")
     parts = {"the call": tool_call_text(call)}
     prompt = [_goal_text(mind, state.discussion.goal)]
@@ -517,6 +518,9 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
         parts["the conversation"] = "\n".join(framed_whole(one["content"], one["role"]) for one in messages)
         prompt.append(f"The conversation that has led to the call:\n{parts['the conversation'] or 'none is recorded'}")
     prompt.append(parts["the call"])
+    if unread := unread_text(unread_messages(context.run, proposal)):
+        parts["the messages"] = unread
+        prompt.append(unread)
     question = ModelQuestion(
         "vote",
         proposal.id,

@@ -30,6 +30,7 @@ from hexdag_lab.agents.prompt_context import (
     neighbourhood,
     operation_doc,
     proposal_text,
+    unread_text,
 )
 from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
@@ -55,7 +56,7 @@ from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.lab.source_change import TextEditor, stored_functions
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
-from hexdag_lab.runtime.publish.call_context import why_call_is_private
+from hexdag_lab.runtime.publish.call_context import unread_messages, why_call_is_unreadable
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.worker.question_node import question as ask_node
 
@@ -593,7 +594,7 @@ class Toolbox:
         if proposal is None or proposal.call is None:
             return False
         is_allowed = self._seen(run).values and may_vote(view.state, proposal, self.agent)
-        return not is_allowed or bool(why_call_is_private(view, proposal))
+        return not is_allowed or bool(why_call_is_unreadable(view, proposal))
 
     def _listed(self, proposal: str) -> dict[str, Any]:
         """A proposal in the inbox. Its author knows what it has sent."""
@@ -610,6 +611,8 @@ class Toolbox:
         values = seen.values and not self._is_unreadable_call(proposal)
         text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
+        if values and (unread := unread_text(unread_messages(view, found))):
+            text += f"\n{unread}"
         stages = list(view.dag) if seen.values and tokens == WHOLE else []
         text = "\n\n".join([text, *tested_text(view, proposal, stages)])
         tally = str(view.proposals[proposal].tally)

@@ -420,6 +420,14 @@ def tool_call_text(call: ProposedCall, *, values: bool = True) -> str:
     return f"{head} with these arguments:\n{framed_whole(call.arguments, call.node)}"
 
 
+def unread_text(messages: Sequence[object]) -> str:
+    """The messages that have come for a call's case, each whole. Anybody outside may have written them."""
+    if not messages:
+        return ""
+    texts = (framed_whole(str(message), "a message") for message in messages)
+    return "\n".join(["These messages have come since, and the caller has not read them:", *texts])
+
+
 def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:
     """The nodes that a change adds from the catalog."""
     added = [spec for name in change.added if (spec := change.nodes[name].new) is not None]

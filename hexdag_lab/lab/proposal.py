@@ -35,6 +35,7 @@ from hexdag_lab.core.proposals.steer import Steer
 from hexdag_lab.core.proposals.tool_call import only_by_its_node, takes_no_arguments
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
+from hexdag_lab.runtime.publish.call_messages import message_alerts
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.receipts import receipt
 from hexdag_lab.runtime.publish.results_shown import Receipt
@@ -195,7 +196,9 @@ class ProposalHandle(ProposalView):
         lines = diff.text.removesuffix("\n").split("\n") if diff.text else []
         view = RunView(state, self._connection.client.reader(self._run_id), self._viewer)
         tried = list(trial_change_lines(view, self._id))
-        return pull_request(state, proposal, lines, diff.unseen, self._viewer, tried).around(lines)
+        call = proposal.call
+        alerts = message_alerts(view.cases, call) if call is not None and call.last_message else []
+        return pull_request(state, proposal, lines, diff.unseen, self._viewer, tried, alerts=alerts).around(lines)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))

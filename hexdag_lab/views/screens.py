@@ -209,11 +209,13 @@ def _display_approvals(call: ProposalHandle) -> bool:
 
 def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str]:
     """Return the picture of a card. That of a plain notebook's study also offers the new text of its cells."""
+    from hexdag_lab.runtime.publish.run_view import reader_of
+
     from .notebook.version_offers import offer_of_cells
     from .render.proposal import card_pictures
 
     state = proposal.run_state
-    pictures = card_pictures(state, state.proposals[proposal.id], css_class=css_class)
+    pictures = card_pictures(state, state.proposals[proposal.id], css_class=css_class, read=reader_of(proposal))
     if (test := proposal.last_test) is not None:
         pictures[PLAIN] = f"{proposal!r}\n{test!r}"
     if not any(has_regions(node.new) for node in state.proposals[proposal.id].changeset.nodes.values()):

@@ -17,6 +17,7 @@ from hexdag_lab.core.machine.proposals.renewal import renewal_id
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
 from hexdag_lab.core.proposals.proposal import run_of
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, REPLACED
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab
 from hexdag_lab.lab.lab import connection_of
@@ -110,8 +111,8 @@ def _vote_on_calls(lab: Lab, options: argparse.Namespace) -> None:
     for id_ in ids:
         try:
             _vote_on(lab, id_, options, in_bulk=len(ids) > 1)
-        except AlreadyDecided:
-            late.append(id_)
+        except AlreadyDecided as error:
+            late.append(f"{id_} (replaced, because {NEW_MESSAGE})" if error.rule == REPLACED else id_)
     if late:
         raise Refused(f"decided before your vote: {', '.join(late)}", rule="decided", fix="see hexdag-lab inbox")
 

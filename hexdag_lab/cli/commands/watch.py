@@ -190,6 +190,7 @@ def _until_input_ends() -> None:
 
 
 def _inbox(options: argparse.Namespace) -> None:
+    from hexdag_lab.runtime.publish.run_view import reader_of
     from hexdag_lab.views.model import card_model
     from hexdag_lab.views.model.changed_rows import add_row_texts
     from hexdag_lab.views.render import terminal, terminal_calls
@@ -210,7 +211,10 @@ def _inbox(options: argparse.Namespace) -> None:
                 if proposal.id in groups:
                     state, calls = groups[proposal.id]
                     width = min(console.width, terminal.WIDEST_CARD)
-                    console.print(terminal_calls.calls_card(state, calls, width, lab.owner.id, is_full=options.full))
+                    read = reader_of(lab.proposal(proposal.id))
+                    console.print(
+                        terminal_calls.calls_card(state, calls, width, lab.owner.id, is_full=options.full, read=read)
+                    )
                     console.print(terminal_calls.vote_commands(state, calls), style="dim", soft_wrap=True)
                 continue
             if proposal.kind == "question":
@@ -250,6 +254,8 @@ def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) ->
 
 
 def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
+    from hexdag_lab.runtime.publish.run_view import reader_of
+    from hexdag_lab.views.model.call_messages import group_data
     from hexdag_lab.views.model.tool_calls import item_data, step_data
 
     found: list[dict[str, Any]] = []
@@ -267,6 +273,8 @@ def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
         data["evidence"] = None if evidence is None else evidence.to_dict()
         if (call := item.run_state.proposals[item.id].call) is not None:
             data["step"] = step_data(call)
+            if (group := group_data(item.run_state, call, reader_of(proposal))) is not None:
+                data["group"] = group
         found.append(data)
     return found
 

@@ -11,6 +11,7 @@ from hexdag_lab.core.runs.correction import Correction
 from hexdag_lab.core.runs.steps import call_text
 
 NEW_MESSAGE = "a new or edited message has come"
+REPLACED = "replaced"  #: the rule by which a vote is refused that has not seen it
 
 
 @record
@@ -50,7 +51,8 @@ class ProposedCall:
         tells_model: Whether a model has asked for it, and would be told of a correction in the result instead.
         first_message: The key of the oldest case that waited behind its own when it was made; empty if none did.
             `last_message` is that of the newest. Only these two are stored, since thousands may lie between them.
-        replaces: The request for the same call that a message has ended. `replacements` counts all such before it.
+        replaces: The request for the same call that a message has ended. `replacements` counts all such before it,
+            and `original` is the first of them.
         earlier_correction: What the approver of such a request had changed. It is only shown.
     """
 
@@ -74,6 +76,7 @@ class ProposedCall:
     last_message: str = ""
     replaces: str = ""
     replacements: int = 0
+    original: str = ""
     earlier_correction: Correction | None = None
 
     def without_text(self) -> ProposedCall:
@@ -100,9 +103,7 @@ def only_by_its_node(proposal: str, what: str) -> Refused:
 def replaced_call(proposal: str, latest: str) -> AlreadyDecided:
     """Return the refusal of a vote on a request that a message has replaced."""
     text = f"no vote on {proposal} counts any longer, because {NEW_MESSAGE} since it was made"
-    return AlreadyDecided(
-        text, rule="replaced", fix=f"read the messages on {latest}, which replaces it, and vote there"
-    )
+    return AlreadyDecided(text, rule=REPLACED, fix=f"read the messages on {latest}, which replaces it, and vote there")
 
 
 def unread_call(proposal: str, voter: str) -> Refused:

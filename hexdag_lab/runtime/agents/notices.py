@@ -243,10 +243,12 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
     assert proposal.electorate is not None
     opened = proposal.electorate.opened_at
     topic = ""
+    subject = proposal.id
     if (call := proposal.call) is not None:
         topic = f"{state.run} {call.node} {call.name} {seat.id} {told}"
+        subject = call.original or subject  # or each message in its group would send the notice again
         proposal = proposal.without_call_text()  # customers' data stays in the lab
-    id_ = f"{proposal.id}/{seat.id}/{told}/{opened:.3f}"  # a revised proposal is opened again, and so told again
+    id_ = f"{subject}/{seat.id}/{told}/{opened:.3f}"  # a revised proposal is opened again, and so told again
     body: dict[str, Any] = {
         "schema": 1,
         "id": id_,

@@ -7,16 +7,38 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.model_calls.formats.format import ChatMessage
 
+from .call_messages import MessageText, message_keys, message_text
 from .case_passes import was_stage
 from .cases import Case
 from .run_view import RunView, calls_for_reader, case_reader, case_view, why_node_is_private
 from .step_list import RecordedStep
+
+MAX_MESSAGES = 20  #: that a voting model reads; with more, it leaves the call to a person
 
 
 def why_call_is_private(view: RunView, proposal: Proposal) -> str:
     """Say which node with `preview=False` hides the arguments of a call from models; empty if none does."""
     assert proposal.call is not None
     return why_node_is_private(view, proposal.call.node, proposal.base, is_private=proposal.call.is_private)
+
+
+def unread_messages(view: RunView, proposal: Proposal) -> list[MessageText]:
+    """Return the messages that a request shows, or the latest of too many."""
+    call = proposal.call
+    if call is None or not call.last_message:
+        return []
+    cases = view.cases
+    return [message_text(cases[key], call) for key in message_keys(cases, call)[-MAX_MESSAGES - 1 :]]
+
+
+def why_call_is_unreadable(view: RunView, proposal: Proposal) -> str:
+    """Say why a model cannot read all that its yes would cover; empty if it can."""
+    if why := why_call_is_private(view, proposal):
+        return why
+    messages = unread_messages(view, proposal)
+    if len(messages) > MAX_MESSAGES:
+        return f"more than {MAX_MESSAGES} messages wait in its group"
+    return next((f"a message in its group is {each.why_hidden}" for each in messages if each.why_hidden), "")
 
 
 def conversation_before(view: RunView, proposal: Proposal) -> list[ChatMessage]:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import NamedTuple
 
-from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.base.wording import counted, shortened
-from hexdag_lab.core.machine.queues.groups import messages_of
+from hexdag_lab.core.base.wording import counted, shortened, size
+from hexdag_lab.core.machine.explain.alert import Alert
+from hexdag_lab.core.machine.queues.groups import earlier_cases, messages_of
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.proposals.tool_call import ProposedCall
-from hexdag_lab.core.runs.value import DATA_CODECS
 
-from .cases import MAX_SHOWN, Case, CaseList
+from .cases import Case, CaseList
 from .item_cells import leaves, shown_text
 
+MAX_SIZE = 2_000_000  #: bytes of a message that is loaded for a voter
 MAX_IN_LINE = 5  #: messages in `str(call)`
 MAX_BEGINNING = 200  #: characters of each
 
@@ -22,7 +23,7 @@ class MessageText(NamedTuple):
     """A message without secrets.
 
     Attributes:
-        body: Its longest text, which is what a person has written.
+        body: Its longest text, which is most likely what a person has written.
         fields: The names and texts of its other fields, without that of the group.
         why_hidden: Why there is neither.
     """
@@ -41,24 +42,42 @@ def message_keys(cases: CaseList, call: ProposedCall) -> list[str]:
     return [row.key for row in messages_of(cases._queue, call)]
 
 
-def message_text(case: Case, call: ProposedCall, *, reads_pickles: bool = False) -> MessageText:
-    """Return a case of a call's group. To read a pickle runs code, so only the user's own process does."""
-    queue = queue_of(case._run)
-    if call.is_private or case._is_private(queue.terms.source) or case._is_private(case.stages[0]):
+def earlier_keys(cases: CaseList, call: ProposedCall, most: int) -> list[str]:
+    """Return the latest cases of its group that a call's case comes after, or had received when it asked."""
+    queue = cases._queue
+    case = queue.cases[call.item]
+    earlier = [row.key for row in islice(earlier_cases(queue, case), most)]
+    unread = set(message_keys(cases, call))
+    received = [each.message for each in case.receives if each.message and each.message not in unread]
+    return [*reversed(earlier), *received][-most:]
+
+
+def message_text(case: Case, call: ProposedCall) -> MessageText:
+    """Return a case of a call's group, as far as the table of cases would show it."""
+    terms = queue_of(case._run).terms
+    if call.is_private or case._is_private(terms.source) or case._is_private(case.stages[0]):
         return MessageText(why_hidden="hidden by preview=False")
     try:
         kept = case.row.value
-        assert kept is not None
-        if not reads_pickles and (kept.codec not in DATA_CODECS or kept.size > MAX_SHOWN):
-            return MessageText(why_hidden="too large, or no plain data")
+        if kept is not None and kept.size > MAX_SIZE:
+            return MessageText(why_hidden=f"too large to show ({size(kept.size)}); call.messages has it")
         value = case.value
-    except (HexdagError, OSError) as error:
-        return MessageText(why_hidden=f"not readable: {error}")
-    cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (queue.terms.group,)}
+    except Exception as error:  # loading runs the code of any class, which this process may lack
+        return MessageText(why_hidden=f"not readable here: {shown_text(str(error))}")
+    cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (terms.group,)}
     texts = {name: shown_text(cell, name) for name, cell in cells.items()}
     prose = [name for name, cell in cells.items() if isinstance(cell, str)]
     body = texts.pop(max(prose, key=lambda name: len(texts[name]))) if prose else ""
     return MessageText(body, tuple(texts.items()))
+
+
+def headline_of(count: int) -> str:
+    subject = "A message has" if count == 1 else f"{count:,} messages have"
+    return f"{subject} come since, which the case has not read"
+
+
+def _beginnings(cases: CaseList, call: ProposedCall, keys: list[str]) -> list[str]:
+    return [shortened(str(message_text(cases[key], call)), MAX_BEGINNING) for key in keys[-MAX_IN_LINE:]]
 
 
 def describe_messages(cases: CaseList, call: ProposedCall) -> str:
@@ -66,7 +85,15 @@ def describe_messages(cases: CaseList, call: ProposedCall) -> str:
     keys = message_keys(cases, call)
     if not keys:
         return ""
-    texts = (message_text(cases[key], call, reads_pickles=True) for key in keys[-MAX_IN_LINE:])
-    beginnings = ", ".join(f"[{shortened(str(text), MAX_BEGINNING)}]" for text in texts)
+    beginnings = ", ".join(f"[{text}]" for text in _beginnings(cases, call, keys))
     which = f", the last {MAX_IN_LINE}" if len(keys) > MAX_IN_LINE else ""
     return f"{counted(len(keys), 'unread message')}{which}: {beginnings}"
+
+
+def message_alerts(cases: CaseList, call: ProposedCall) -> list[Alert]:
+    """Return the same for the head of a text, as one alert or none."""
+    keys = message_keys(cases, call)
+    if not keys:
+        return []
+    details = _beginnings(cases, call, keys)
+    return [Alert(kind="messages", tone="warn", headline=headline_of(len(keys)), details=details)]

@@ -792,7 +792,7 @@ def items_in(view: RunView, name: str, reader: ItemReader) -> ItemList:
     return reader.items(name, rec, read, values=values_in(view, name), shows_items=not is_hidden, asking=asking)
 
 
-def reader_of(view: RunView) -> Read:
+def reader_of(view: RunView | ProposalView) -> Read:
     """Return the function with which a view reads stored values."""
     return view._read
 

@@ -253,7 +253,7 @@ def added(proposal: Proposal) -> ParameterTable | None:
 
 def decided(state: RunState, most: int) -> list[Proposal]:
     """The latest decided proposals, the last one first."""
-    ended = [p for p in state.proposals.values() if p.terminal]
+    ended = [p for p in state.proposals.values() if p.terminal and not p.replaced_by]
     ended = [p for p in ended if p.state is not ProposalState.SUPERSEDED or p.was_done]
     return latest_of(ended, most)
 

@@ -98,7 +98,7 @@ def tool_votes(state: RunState) -> list[UnappliedRow]:
     """One row for all votes on a node's calls of a tool, with the id of the latest."""
     by_tool = defaultdict[tuple[str, str], list[Proposal]](list)
     for proposal in state.proposals.values():
-        if proposal.call is not None:
+        if proposal.call is not None and not proposal.replaced_by:
             by_tool[proposal.call.node, proposal.call.name].append(proposal)
     rows = []
     for (node, tool), proposals in sorted(by_tool.items()):

@@ -20,12 +20,14 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall
 from hexdag_lab.core.votes.ballot import OBJECTIONS
 from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
 from hexdag_lab.core.votes.policies.presets import solo
+from hexdag_lab.runtime.publish.run_view import Read
 
 from .call_fields import argument_data, injected_fields
+from .call_messages import group_data, message_line, read_inline
 from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean
 
@@ -102,7 +104,10 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         room -= len(call_of(proposal).arguments)
         if room < 0:
             break
-        rows.append(call_row(state, shown_to(state, proposal, viewer), viewer))
+        row = call_row(state, shown_to(state, proposal, viewer), viewer)
+        rows.append(row)
+        if row["group"] is not None:
+            room -= sum(len(message_line(message)) for message in row["group"]["unread"])
     call = call_of(proposals[0])
     return {
         "key": card_key(state, proposals[0]),
@@ -126,6 +131,7 @@ def _is_reworded(proposal: Proposal) -> bool:
 
 def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
     found = [proposal for proposal in state.proposals.values() if proposal.call is not None and proposal.terminal]
+    found = [proposal for proposal in found if not proposal.replaced_by]
     found.sort(key=lambda proposal: proposal.decided_at or proposal.at, reverse=True)
     first = max(0, first)
     calls = [(one.state.value, calls_data(state, [one], viewer)) for one in found[first : first + DECIDED_PAGE]]
@@ -148,7 +154,7 @@ def item_name(item: object) -> str:
     return "" if item is None else clean(str(item), MAX_NAME)
 
 
-def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
+def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read_inline) -> ToolCallRow:
     call = call_of(proposal)
     electorate = proposal.electorate
     policy = state.policy_for(proposal)
@@ -165,6 +171,9 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
     warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
     if call.injected:
         warnings += notes_on_changes(state, proposal.id)
+    if (correction := call.earlier_correction) is not None and not proposal.terminal:
+        values = ", ".join(argument_lines(replace(call, arguments=correction.arguments)))
+        warnings.append(f"That correction, {values}, no longer holds")
     if call.earlier_run:
         warnings.append(f"An equal call has run in {call.earlier_run}")
     return {
@@ -185,6 +194,7 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
         "is_repeat": call.earlier is not None and not proposal.terminal,
         "why_no_edit": why_no_edit,
         "tells_model": call.tells_model and not call.has_edited,
+        "group": None if proposal.terminal else group_data(state, call, read),
     }
 
 
@@ -227,6 +237,8 @@ def _wait(state: RunState, proposal: Proposal, viewer: str, influence: Influence
 
 
 def _outcome(proposal: Proposal) -> str:
+    if proposal.replaced_by:
+        return f"Replaced by {proposal.replaced_by}, because {NEW_MESSAGE}"
     if proposal.was_done:
         return clean(f"Marked as done by {proposal.decided_by}", MAX_REASON)
     if proposal.correction is not None:

@@ -35,6 +35,32 @@ class CallVote(TypedDict):
     reason: str
 
 
+class CallMessage(TypedDict):
+    """A case of a group. `body` is its longest text. If it has `why_hidden`, it has neither that nor `fields`."""
+
+    key: str
+    at: float
+    body: str
+    fields: list[FieldData]
+    why_hidden: str
+
+
+class CallGroup(TypedDict):
+    """What the approver of a call needs to know of its case's group.
+
+    Attributes:
+        count: How many messages the case has not read. `unread` has the latest of them, the oldest first.
+        earlier: The latest ones before those.
+        polled_at: When the source was last read, in unix seconds.
+    """
+
+    headline: str
+    count: int
+    unread: list[CallMessage]
+    earlier: list[CallMessage]
+    polled_at: float | None
+
+
 class InboxRow(TypedDict):
     """A call of a tool, as one viewer may see it.
 
@@ -77,6 +103,7 @@ class ToolCallRow(InboxRow):
         is_repeat: Whether it takes the vote "it was done".
         why_no_edit: Why the viewer cannot correct it.
         tells_model: Whether a correction adds a sentence to its result.
+        group: Its case's messages, while it waits and if that case is in a group.
     """
 
     why_person: str
@@ -90,6 +117,7 @@ class ToolCallRow(InboxRow):
     is_repeat: bool
     why_no_edit: str
     tells_model: bool
+    group: CallGroup | None
 
 
 class ToolCallsData(TypedDict):

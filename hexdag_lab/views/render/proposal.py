@@ -16,8 +16,11 @@ from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
 from hexdag_lab.core.machine.explain.outline import Outline
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.runtime.publish.run_view import Read
 from hexdag_lab.views.model import card_model, tool_calls
+from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.evidence import evidence_data
+from hexdag_lab.views.model.tool_data import CallGroup
 
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html
@@ -26,6 +29,7 @@ from .terminal_calls import other_values, remarks_on
 from .verdict_card import FRAME, findings_html, fold_html, lines_html, svg_image, verdict_card_html
 
 SAVED = "The change is shown as it was when the cell ran."
+UNREAD_STYLE = "padding:6px 10px;border-radius:6px;background:#e69f0030;white-space:pre-wrap;overflow-wrap:anywhere"
 FOR_BUTTONS = " Run the cell again for its buttons."
 
 
@@ -44,12 +48,12 @@ def graph_svg(state: RunState, proposal: Proposal) -> str:
     return change_svg(diff(old, change.target), other_results=proposal.changeset.results.keys())
 
 
-def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dict[str, str]:
+def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: Read = read_inline) -> dict[str, str]:
     """Return the card by media type. Anybody may read it, so it has no sealed ballot and no unmasked parameter.
 
     The live card hides the element with `css_class`."""
     if proposal.call is not None:
-        return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class)}
+        return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class, read)}
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
     outline = Outline(state, proposal)
@@ -91,8 +95,8 @@ def _test_html(report: CaseReport) -> str:
     return '<pre style="white-space:pre-wrap">' + "\n".join([f"<b>{headline}</b>", *lines]) + "</pre>"
 
 
-def _call_html(state: RunState, proposal: Proposal, css_class: str) -> str:
-    row = tool_calls.call_row(state, proposal, "")
+def _call_html(state: RunState, proposal: Proposal, css_class: str, read: Read) -> str:
+    row = tool_calls.call_row(state, proposal, "", read)
     about = " · ".join(filter(None, [row["item"] and f"item {row['item']}", proposal.id]))
     arguments = "\n".join(tool_calls.argument_lines(proposal.decided_call or tool_calls.call_of(proposal)))
     if row["arguments"] is None:
@@ -102,11 +106,23 @@ def _call_html(state: RunState, proposal: Proposal, css_class: str) -> str:
     parts = [
         f"<p><b>{escape(tool_calls.heading_of([proposal]))}</b> · {escape(about)}</p>",
         f'<pre style="white-space:pre-wrap;overflow-wrap:anywhere">{escape(arguments)}</pre>',
+        _group_html(row["group"]),
         *(f"<div>{escape(note)}</div>" for note in notes if note),
         "" if proposal.terminal else f"<p><i>{FOR_BUTTONS.strip()}</i></p>",
     ]
     # MathJax would read the text between two prices as a formula.
     return f'<div class="{css_class} tex2jax_ignore mathjax_ignore" style="{FRAME}">{"".join(parts)}</div>'
+
+
+def _group_html(group: CallGroup | None) -> str:
+    """It has no time of the last poll, which would be wrong in a saved notebook."""
+    if group is None:
+        return ""
+    earlier = "".join(f"<div>Earlier: {escape(message_line(message))}</div>" for message in group["earlier"])
+    if not group["count"]:
+        return earlier
+    unread = "".join(f"<div>{escape(message_line(message))}</div>" for message in group["unread"])
+    return f'{earlier}<div style="{UNREAD_STYLE}"><b>⚠ {escape(group["headline"])}</b>{unread}</div>'
 
 
 def _evidence_html(evidence: Evidence) -> str:

@@ -11,7 +11,7 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from hexdag_lab.core.base.safe_text import visible
+from hexdag_lab.core.base.safe_text import quoted, safe_line, visible
 from hexdag_lab.core.base.word_diff import compare_words
 from hexdag_lab.core.base.wording import duration
 from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
@@ -20,6 +20,8 @@ from hexdag_lab.core.machine.steps.doubts import with_same_cause
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.question import WAS_DONE, Question
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
+from hexdag_lab.runtime.publish.run_view import Read
+from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
 from hexdag_lab.views.model.tool_data import ToolCallRow
 
@@ -36,7 +38,13 @@ _VERBS = {
 
 
 def calls_card(
-    state: RunState, proposals: Sequence[Proposal], width: int, viewer: str, *, is_full: bool = False
+    state: RunState,
+    proposals: Sequence[Proposal],
+    width: int,
+    viewer: str,
+    *,
+    is_full: bool = False,
+    read: Read = read_inline,
 ) -> Panel:
     """Return one card for a node's calls of a tool."""
     most = MAX_DIFFERING_ROWS if any(call_of(request).earlier for request in proposals) else MAX_ROWS
@@ -46,14 +54,14 @@ def calls_card(
     table.add_column(overflow="fold", max_width=width // 2)
     table.add_column(overflow="fold")
     for proposal in shown:
-        row = call_row(state, proposal, viewer)
+        row = call_row(state, proposal, viewer, read)
         name = Text.assemble((proposal.id, "dim"), row["item"] and f" item {row['item']}")
         call = proposal.decided_call or call_of(proposal)
         arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")
         if _is_reworded(proposal):  # the difference says it all
             row["why_person"] = ""
             row["done_before"] = []
-        table.add_row(name, Group(arguments, *other_values(proposal), *remarks_on(row)))
+        table.add_row(name, Group(arguments, *other_values(proposal), *group_lines(row), *remarks_on(row)))
     parts: list[RenderableType] = [table]
     if more := len(proposals) - len(shown):
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
@@ -96,6 +104,20 @@ def _differing(label: str, before: str, after: str) -> list[Text]:
             words = ((each.text, "underline" if each.is_changed else "") for each in stretches)
             lines.append(Text.assemble(f"{label}: ", *words, style="yellow"))
     return lines
+
+
+def group_lines(row: ToolCallRow) -> list[Text]:
+    """Return the messages of a call's group. A bar marks each line of one, so that it cannot pass for the lab's."""
+    group = row["group"]
+    if group is None:
+        return []
+    lines = [Text(f"earlier: {safe_line(message_line(message))}", "dim") for message in group["earlier"]]
+    if group["polled_at"] is not None:
+        lines.append(Text(f"last looked for messages {duration(max(0, time.time() - group['polled_at']))} ago", "dim"))
+    if group["count"]:
+        which = f"; the last {len(group['unread'])}" if group["count"] > len(group["unread"]) else ""
+        lines.append(Text(f"⚠ {group['headline']}{which}:", "bold yellow"))
+    return lines + [Text(quoted(message_line(message)), "yellow") for message in group["unread"]]
 
 
 def remarks_on(row: ToolCallRow) -> list[Text]:

@@ -13,6 +13,7 @@ from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.shown_cases import shown_value
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.call_fields import field_data
+from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.tool_data import FieldData, InboxRow
 
 
@@ -28,11 +29,16 @@ class ItemPreviews:
         view_of: Callable[[str], RunView],
         questions: Iterable[Mapping[str, Any]] = (),
     ) -> None:
-        """Give the rows of waiting calls their `item_fields`. `view_of` takes the id of a run."""
+        """Give the rows of waiting calls their `item_fields`, and the messages that are not in the journal.
+
+        `view_of` takes the id of a run."""
         waiting: dict[tuple[str, str], list[InboxRow]] = defaultdict(list)
         for card in cards:
             if "calls" in card and card["decided_at"] is None:
                 waiting[card["run"], card["calls"]["node"]] += card["calls"]["rows"]
+                for row in card["calls"]["rows"]:
+                    if row["group"] is not None:
+                        load_messages(row, view_of(card["run"]))
         for question in questions:
             waiting[question["run"], question["node"]] += question["calls"]
         known = self._maps

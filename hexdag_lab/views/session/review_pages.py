@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import cast
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.proposals.tool_voters import latest_request
 from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.judge.file_changes.history.answers import answers_for
@@ -61,6 +62,7 @@ class ReviewPages:
         state = run.feed.state
         if (proposal := state.proposals.get(id_)) is None:
             return no_review(f"The run {run.id} has no proposal {id_}.")
+        proposal = latest_request(state, proposal)  # the card of a call follows it through new messages
         renewal = next((new for new in self._renewals.of_run(state) if new.renews == id_), None)
         proposal = add_row_texts(run, proposal)
         tried = self._trials.lines_of(run.view, id_)

@@ -409,6 +409,13 @@ class Workbench:
         else:
             self._place = self._place._replace(file="")
 
+    def _show_review(self) -> None:
+        review = self._reviews.review(self._place.proposal)
+        card = review["card"]
+        if card is not None and "calls" in card:  # a message may have replaced the request in the address
+            self._place = self._place._replace(proposal=card["id"])
+        self._show(review=review, place=self._place._asdict())
+
     def _show_page(self) -> None:
         page, state = self._place.page, None if self._run is None else self._run.run.feed.state
         if page == "Compare" and (file := self._files.get(self._place.file)) is not None:
@@ -418,7 +425,7 @@ class Workbench:
         elif page == "Decide":
             self._show(decide=self._pages.decide(self._rows))
         elif page == REVIEW:
-            self._show(review=self._reviews.review(self._place.proposal))
+            self._show_review()
         elif page == "Studies":
             self._show(studies=self._reviews.studies(self._place.study, self._place.run))
         elif page == "Runs":

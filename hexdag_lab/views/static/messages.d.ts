@@ -1645,6 +1645,7 @@ export interface ToolCallsData {
  *     is_repeat: Whether it takes the vote "it was done".
  *     why_no_edit: Why the viewer cannot correct it.
  *     tells_model: Whether a correction adds a sentence to its result.
+ *     group: Its case's messages, while it waits and if that case is in a group.
  */
 export interface ToolCallRow {
   id: string;
@@ -1665,6 +1666,7 @@ export interface ToolCallRow {
   is_repeat: boolean;
   why_no_edit: string;
   tells_model: boolean;
+  group: CallGroup | null;
 }
 /**
  * A field of an item, or of injected data. A value without fields has no `name`.
@@ -1694,6 +1696,31 @@ export interface CallVote {
   voter: string;
   choice: string;
   reason: string;
+}
+/**
+ * What the approver of a call needs to know of its case's group.
+ *
+ * Attributes:
+ *     count: How many messages the case has not read. `unread` has the latest of them, the oldest first.
+ *     earlier: The latest ones before those.
+ *     polled_at: When the source was last read, in unix seconds.
+ */
+export interface CallGroup {
+  headline: string;
+  count: number;
+  unread: CallMessage[];
+  earlier: CallMessage[];
+  polled_at: number | null;
+}
+/**
+ * A case of a group. `body` is its longest text. If it has `why_hidden`, it has neither that nor `fields`.
+ */
+export interface CallMessage {
+  key: string;
+  at: number;
+  body: string;
+  fields: FieldData[];
+  why_hidden: string;
 }
 /**
  * An experiment on the way to the proposed one. `gain` is negative if it made the score worse.

@@ -30,6 +30,8 @@ from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab, Queue
 from hexdag_lab.lab.proposal import BallotOptions, ProposalHandle, Voted
 from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.run_view import RunView, reader_of
+from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.decision import decision, expired
 from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
@@ -340,6 +342,10 @@ def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, 
     card = {**decision(state, shown, time.time(), agent), "live": True}
     if shown.call is not None:
         card["step"] = step_data(shown.call)
+        (row,) = card["calls"]["rows"]
+        load_messages(row, RunView(state, reader_of(proposal)))
+        if row["group"] is not None:
+            card["group"] = row["group"]
         card["editable"] = {} if why_not_editable(state, shown, agent) else editable_arguments(shown.call)
         if (earlier := shown.call.earlier) is not None:
             card["earlier"] = {"arguments": json.loads(earlier.arguments or "null"), "is_reworded": earlier.is_reworded}

@@ -94,6 +94,28 @@ def test_a_yes_whose_action_has_not_started_does_not_carry_over(lab, book):
     assert lines(book) == []
 
 
+@pytest.mark.slow
+def test_a_case_that_was_given_back_asks_with_the_new_request(lab, book):
+    desk = open_desk(lab, book, solve)
+    add(desk, *(message(f"T{number}", 1) for number in range(110)))
+
+    def given_back(state):
+        return [case for case in state.queue.cases.values() if case.state == "asking" and not case.walker]
+
+    desk.feed.wait(lambda state: state.queue.count("asking") == 110 and given_back(state), PATIENCE)
+    case = given_back(desk.state)[0]
+    desk.pause()
+    request_of(desk, case.key).vote(ME, "approve")
+    add(desk, message(case.group, 2, STOP))
+    new = request_of(desk, case.key)
+    desk.resume()
+    until_state(desk, case.key, "asking")
+    assert (new.state, texts(new), lines(book)) == ("OPEN", [STOP], [])
+    new.vote(ME, "approve")
+    until_state(desk, case.key, "done")
+    assert lines(book) == [f"refund {case.key} 900"]
+
+
 def test_a_rejection_stands(lab, book):
     desk, call = asking_desk(lab, book)
     desk.pause()
@@ -130,7 +152,7 @@ def test_a_deadline_carries_over_unless_the_request_was_approved(book):
         desk, first = asking_desk(lab, book)
         add(desk, message("A", 2))
         second = request_of(desk, "A/1")
-        assert second.deadline == first.deadline
+        assert (second.at, second.deadline) == (first.at, first.deadline)
         desk.pause()
         second.vote(ME, "approve")
         add(desk, message("A", 3))

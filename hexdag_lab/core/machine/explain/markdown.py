@@ -57,14 +57,17 @@ def pull_request(
     unseen: Sequence[str],
     viewer: str | None,
     tried: Sequence[str] = (),
+    *,
+    alerts: Sequence[Alert] = (),
 ) -> PullRequest:
     """Return title, verdict, checks, diff and votes as `viewer` may see them.
 
-    `unseen` is what the diff leaves out, and `tried` what its trial has changed."""
+    `unseen` is what the diff leaves out, and `tried` what its trial has changed. `alerts` are those that
+    the state alone cannot tell."""
     outline = Outline(state, proposal, viewer or "")
     evidence = outline.evidence
     above = [f"## {as_text(title_of(state, proposal))}"]
-    for alert in outline.alerts:
+    for alert in (*alerts, *outline.alerts):
         above += _alert(alert)
     if outline.test is not None:
         above += _test(outline.test)

@@ -48,7 +48,7 @@ def _offered_keys(step: Step) -> Iterator[str]:
 
 
 def _asked_again(old: Proposal, call: ProposedCall) -> ProposedCall:
-    call = replace(call, replaces=old.id, replacements=call.replacements + 1)
+    call = replace(call, replaces=old.id, replacements=call.replacements + 1, original=call.original or old.id)
     if (correction := old.correction) is not None:  # no agent may let the uncorrected arguments run after all
         why = f"{correction.by} had corrected it before a message came"
         return replace(call, earlier_correction=correction, needs_person=why)
@@ -60,9 +60,9 @@ def _asked_again(old: Proposal, call: ProposedCall) -> ProposedCall:
 def _replace_request(step: Step, old: Proposal, call: ProposedCall) -> None:
     assert old.electorate is not None
     new = proposal_for(step, call)
+    if old.state not in _APPROVED:  # or each message would put off its deadline, and send it to the end of the inbox
+        new = replace(new, at=old.at)
     electorate = electorate_of_call(step.state, new, call)
-    if old.state not in _APPROVED:  # or each message would put off the deadline
-        electorate = replace(electorate, opened_at=old.electorate.opened_at)
     if old.electorate.needs_person and not electorate.needs_person:  # a message is no way around a spot check
         electorate = replace(electorate, needs_person=old.electorate.needs_person, is_trusted=False)
     step.emit(ev.ProposalMade, proposal=replace(new, electorate=electorate))

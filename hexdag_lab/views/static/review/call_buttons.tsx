@@ -1,7 +1,7 @@
 // The buttons that decide the chosen calls of a card.
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { DoVoteAll, ToolCallRow, ToolCallsData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { isLong, type RowSet } from "./call_rows.tsx";
@@ -22,10 +22,22 @@ type Props = {
 };
 
 const WAS_DONE = "it was done";
+const NEW_FOR = 1500; // milliseconds
 const ballotsOn = (rows: { id: string }[]) => rows.map(({ id }): [string, string] => [id, ""]);
 
 /** The second half of a double click could meet the next call. */
 export const onFirstClick = (act: () => unknown) => (event: MouseEvent) => void (event.detail < 2 && act());
+
+/** A message can replace a request just before a click that was meant for the old one. */
+function useIsNew(rows: ToolCallRow[]): boolean {
+  const ids = rows.map(({ id }) => id).join();
+  const [known, setKnown] = useState("");
+  useEffect(() => {
+    const timer = setTimeout(() => setKnown(ids), NEW_FOR);
+    return () => clearTimeout(timer);
+  }, [ids]);
+  return Boolean(ids) && ids !== known;
+}
 
 export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInner = false, children }: Props) {
   const { said, failed, say, busy, send } = useDecision(acts);
@@ -34,6 +46,9 @@ export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInne
   const height = useSize(footer)?.height ?? 0;
   useLayoutEffect(() => footer.current?.parentElement?.style.setProperty("--footer", `${height}px`), [height]);
   const unread = chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
+  const withMessages = chosen.filter((row) => row.group?.count);
+  const isNew = useIsNew(ticked ? [] : withMessages); // a tick does not carry over
+  const messages = withMessages.reduce((sum, row) => sum + (row.group?.count ?? 0), 0);
   const vote = async (choice: Choice) => {
     if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
     if (await send({ act: "vote_all", proposals: ballotsOn(chosen), choice, reason })) return undefined;
@@ -66,6 +81,11 @@ export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInne
           Your vote counts for {chosen.length - advised} of the selected calls, and is advice on {advised}.
         </p>
       )}
+      {messages > 0 && (
+        <p class="read-on warn">
+          Read the {messages > 1 ? `${messages.toLocaleString("en")} messages` : "message"} above before you approve.
+        </p>
+      )}
       <Said text={said} failed={failed} />
       {children}
       <input
@@ -77,7 +97,7 @@ export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInne
       />
       <div class="call-choices">
         {offersDone && button(WAS_DONE, "It was done", areRepeats)}
-        {button("approve", ticked ? `Approve ${selected}` : "Approve", !unread.length)}
+        {button("approve", ticked ? `Approve ${selected}` : "Approve", !unread.length && !isNew)}
         {button("reject", "Reject")}
         {button("request_changes", "Ask for changes")}
       </div>

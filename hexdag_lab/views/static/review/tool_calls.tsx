@@ -9,6 +9,7 @@ import { useClock } from "../workbench/parts.js";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { CallButtons, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
+import { EarlierMessages, UnreadMessages } from "./call_messages.tsx";
 import { CallTable, FIRST_ROWS, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
 import { Badge, Barred, Link } from "./controls.tsx";
 import { isDecided } from "./deciding.tsx";
@@ -57,7 +58,8 @@ export function joined(cards: CardData[]): CardData[] {
 
 function matches(row: ToolCallRow, filter: string): boolean {
   const fields = [...(row.arguments ?? []), ...row.injected, ...(row.item_fields ?? [])];
-  const all = [row.item, row.status, ...fields.map(({ text }) => text)].join(" ").toLowerCase();
+  const messages = row.group?.unread.map(({ body }) => body) ?? [];
+  const all = [row.item, row.status, ...messages, ...fields.map(({ text }) => text)].join(" ").toLowerCase();
   const words = filter.toLowerCase().split(" ");
   return words.every((word) => all.includes(word));
 }
@@ -71,6 +73,11 @@ function totalOf(rows: ToolCallRow[]): string {
   if (rows.length < 2 || values.length < rows.length || units.size > 1) return "";
   const sum = values.reduce((total, { text }) => total + Number(text), 0);
   return `total ${name} ${sum.toLocaleString("en", { maximumSignificantDigits: 14 })}`;
+}
+
+function leftOutOf(rows: ToolCallRow[]): string {
+  if (rows.some((row) => row.group?.count)) return "without a message";
+  return rows.some((row) => row.has_voted) ? "without your vote" : "shown";
 }
 
 export function ToolCalls({ card, calls, acts }: Props) {
@@ -90,8 +97,9 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
   const offered = rows.some(marks.edited.has) ? [] : rows.filter((row) => allowed.includes(row));
   const chosen = ticks ? offered.filter(ticks.has) : offered;
-  const inSight = offered.filter((row) => marks.seen.has(row) && !row.has_voted);
-  const all = `all ${inSight.length} ${rows.some((row) => row.has_voted) ? "without your vote" : "shown"}`;
+  // A call with an unread message is ticked by itself.
+  const inSight = offered.filter((row) => marks.seen.has(row) && !row.has_voted && !row.group?.count);
+  const all = `all ${inSight.length} ${leftOutOf(rows)}`;
   const advice = !calls.more && allowed.every((row) => row.advice === allowed[0]?.advice) && allowed[0]?.advice;
   const hasRepeats = allowed.length > 0 && calls.reworded.length > 0 && Boolean(total > 1 || rows[0]?.item) && !filter;
   const saidAbove = { advice: Boolean(advice), reworded: hasRepeats ? calls.reworded : [] };
@@ -273,6 +281,8 @@ function VotedRow({
   );
   return (
     <Row row={row} {...props} ticked={row.barred ? undefined : ticked} links={links}>
+      {row.group && <EarlierMessages group={row.group} />}
+      {row.group && row.group.count > 0 && <UnreadMessages group={row.group} />}
       <div class="opinions">
         {row.advice && !saidAbove.advice && <Badge tone="warn">advice only</Badge>}
         {row.votes.map((vote) => (

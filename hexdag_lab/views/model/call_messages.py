@@ -1,0 +1,89 @@
+"""The messages of a case's group, as the row of its waiting call shows them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.base.safe_text import safe, visible
+from hexdag_lab.core.base.secrets import masked_text
+from hexdag_lab.core.base.wording import cut_with_count
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.runtime.publish.call_messages import earlier_keys, headline_of, message_keys, message_text
+from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.run_view import Read, RunView, reader_of
+from hexdag_lab.serialization import values
+
+from .tool_data import CallGroup, CallMessage, FieldData, ToolCallRow
+from .wording import clean
+
+MAX_UNREAD = 10
+MAX_EARLIER = 3
+MAX_BODY = 2000  #: characters
+MAX_EARLIER_BODY = 300
+MAX_FIELDS = 12
+MAX_FIELD = 300
+MAX_NAME = 60
+
+
+def read_inline(node: str, fence: int, kept: Kept) -> Any:
+    """Read a value for a screen that has only the state of a run."""
+    if kept.inline is None or kept.codec not in DATA_CODECS:
+        raise HexdagError("read it with hexdag-lab inbox")
+    return values.decode(kept, kept.inline)
+
+
+def group_data(state: RunState, call: ProposedCall, read: Read) -> CallGroup | None:
+    """Return None unless the call is that of a case in a group, and the viewer may read it."""
+    if state.queue is None or not state.queue.terms.group or not call.arguments:
+        return None
+    case = queue_of(state).cases.get(call.item)
+    if case is None or not case.group:
+        return None
+    cases = RunView(state, read).cases
+    keys = message_keys(cases, call)
+    return {
+        "headline": headline_of(len(keys)) if keys else "",
+        "count": len(keys),
+        "unread": [_message_data(cases[key], call, MAX_BODY) for key in keys[-MAX_UNREAD:]],
+        "earlier": [
+            _message_data(cases[key], call, MAX_EARLIER_BODY) for key in earlier_keys(cases, call, MAX_EARLIER)
+        ],
+        "polled_at": queue_of(state).polls.read_at,
+    }
+
+
+def load_messages(row: ToolCallRow, view: RunView) -> None:
+    """Complete a row that was made with `read_inline`, which cannot read a large message or a pickle."""
+    group = row["group"]
+    if group is None or not any(message["why_hidden"] for message in (*group["unread"], *group["earlier"])):
+        return
+    proposal = view.state.proposals.get(row["id"])
+    if proposal is not None and proposal.call is not None:
+        row["group"] = group_data(view.state, proposal.call, reader_of(view))
+
+
+def _message_data(case: Case, call: ProposedCall, most: int) -> CallMessage:
+    text = message_text(case, call)
+    fields = [
+        FieldData(name=clean(masked_text(name), MAX_NAME), text=safe(cut_with_count(field, MAX_FIELD)))
+        for name, field in text.fields[:MAX_FIELDS]
+    ]
+    if len(text.fields) > MAX_FIELDS:
+        fields.append(FieldData(name="…", text="and more fields"))
+    return {
+        "key": clean(case.key, MAX_NAME),
+        "at": case.added_at,
+        "body": safe(cut_with_count(text.body, most)),
+        "fields": fields,
+        "why_hidden": visible(cut_with_count(text.why_hidden, MAX_FIELD)),
+    }
+
+
+def message_line(message: CallMessage) -> str:
+    """Return a message for a terminal or a picture."""
+    fields = ", ".join(f"{field['name']}: {field['text']}" for field in message["fields"])
+    return message["why_hidden"] or " · ".join(filter(None, [message["body"], fields]))
