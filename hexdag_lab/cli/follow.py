@@ -25,6 +25,7 @@ from hexdag_lab.core.machine.questions.questions import may_answer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.lab import Run
+from hexdag_lab.runtime.publish.run_view import reader_of
 from hexdag_lab.views.model import wording
 from hexdag_lab.views.model.questions import question_card, typed_result
 from hexdag_lab.views.render import terminal
@@ -106,11 +107,12 @@ class _Screen:
         self._print_long_question(state)
         prompt = self._prompt(self._asked) if self._asked else []
         height -= terminal.height_of(Group(*prompt), width) + 1
-        shown = terminal.run(state, time.time(), width, height, self._asked)
+        read = reader_of(self._run.view)
+        shown = terminal.run(state, time.time(), width, height, self._asked, read=read)
         if proposal is not None and terminal.height_of(shown, width) > height:  # it would hide the question
             live.update(Group(terminal.reminder(state, proposal), *prompt))
             if self._above != "card":
-                terminal.print_card(self._console, state, proposal, self._person)
+                terminal.print_card(self._console, state, proposal, self._person, read=read)
                 self._above = "card"
         else:
             live.update(Group(shown, *prompt))

@@ -17,13 +17,14 @@ from .item_cells import leaves, shown_text
 MAX_SIZE = 2_000_000  #: bytes of a message that is loaded for a voter
 MAX_IN_LINE = 5  #: messages in `str(call)`
 MAX_BEGINNING = 200  #: characters of each
+BODY_NAMES = ("text", "body", "message", "content")
 
 
 class MessageText(NamedTuple):
     """A message without secrets.
 
     Attributes:
-        body: Its longest text, which is most likely what a person has written.
+        body: What a person has written: a text with a usual name for that, or else the longest.
         fields: The names and texts of its other fields, without that of the group.
         why_hidden: Why there is neither.
     """
@@ -67,7 +68,8 @@ def message_text(case: Case, call: ProposedCall) -> MessageText:
     cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (terms.group,)}
     texts = {name: shown_text(cell, name) for name, cell in cells.items()}
     prose = [name for name, cell in cells.items() if isinstance(cell, str)]
-    body = texts.pop(max(prose, key=lambda name: len(texts[name]))) if prose else ""
+    prose.sort(key=lambda name: (name.rpartition(".")[2].lower() in BODY_NAMES, len(texts[name])))
+    body = texts.pop(prose[-1]) if prose else ""
     return MessageText(body, tuple(texts.items()))
 
 

@@ -15,8 +15,10 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     changed_texts,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.run_view import Read
 
 from .call_fields import field_data
+from .call_messages import read_inline
 from .conversation_data import ConversationAsked, ThreadData, TurnData
 from .questions import asked as open_questions
 from .tool_calls import call_row, shown_to
@@ -32,8 +34,9 @@ _INLINE_IMAGE = re.compile(r"data:image/(png|jpe?g|gif|webp);base64,")
 class ConversationPage:
     """Makes the threads of one update. `turns` collects those that they list."""
 
-    def __init__(self, state: RunState, viewer: str, asked: ConversationAsked) -> None:
+    def __init__(self, state: RunState, viewer: str, asked: ConversationAsked, read: Read = read_inline) -> None:
         self._state, self._viewer = state, viewer
+        self._read = read
         self._whole = set(asked.get("whole", ()))
         self._first = PAGE * max(1, asked.get("pages", 1))
         self._room_for_images = MAX_IMAGES
@@ -109,7 +112,7 @@ class ConversationPage:
         if entry.intent.kind == "action" and entry.state == "done":
             data["done_at"] = state.steps.entries.get(entry.origin, entry).at
         if (proposal := state.proposals.get(entry.request)) is not None:
-            row = call_row(state, shown_to(state, proposal, self._viewer), self._viewer)
+            row = call_row(state, shown_to(state, proposal, self._viewer), self._viewer, self._read)
             if not proposal.terminal:
                 data["vote"] = row
             elif entry.state != "rejected" and data["arguments"] is not None:  # a rejection has its reasons already

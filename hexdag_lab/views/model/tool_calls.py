@@ -129,9 +129,12 @@ def _is_reworded(proposal: Proposal) -> bool:
     return not proposal.terminal and earlier is not None and earlier.is_reworded
 
 
+def _is_decided_call(proposal: Proposal) -> bool:
+    return proposal.call is not None and proposal.terminal and not proposal.replaced_by
+
+
 def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
-    found = [proposal for proposal in state.proposals.values() if proposal.call is not None and proposal.terminal]
-    found = [proposal for proposal in found if not proposal.replaced_by]
+    found = [proposal for proposal in state.proposals.values() if _is_decided_call(proposal)]
     found.sort(key=lambda proposal: proposal.decided_at or proposal.at, reverse=True)
     first = max(0, first)
     calls = [(one.state.value, calls_data(state, [one], viewer)) for one in found[first : first + DECIDED_PAGE]]

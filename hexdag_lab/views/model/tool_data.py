@@ -36,7 +36,7 @@ class CallVote(TypedDict):
 
 
 class CallMessage(TypedDict):
-    """A case of a group. `body` is its longest text. If it has `why_hidden`, it has neither that nor `fields`."""
+    """A case of a group. `body` is its main text. If it has `why_hidden`, it has neither that nor `fields`."""
 
     key: str
     at: float

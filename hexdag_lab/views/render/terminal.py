@@ -37,7 +37,9 @@ from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.runtime.publish.receipts import VersionScore
+from hexdag_lab.runtime.publish.run_view import Read
 from hexdag_lab.views.model import card_model, models, outcomes, wording
+from hexdag_lab.views.model.call_messages import read_inline
 from hexdag_lab.views.model.calls import money_line
 from hexdag_lab.views.model.questions import question_card
 from hexdag_lab.views.model.queue_panel import cases_line
@@ -109,6 +111,8 @@ def run(
     width: int = 100,
     height: int = 40,
     ask: str | None = None,
+    *,
+    read: Read = read_inline,
 ) -> Group:
     """Header, versions, waves and open proposals, within `width` x `height` characters where possible.
 
@@ -123,7 +127,7 @@ def run(
         below.append(Text(dry_run_note(state), "magenta"))
     if shown is not None:
         elsewhere = "" if fits(state, shown, width, height) else "above" if ask else "shown by hexdag-lab inbox"
-        below.append(card(state, shown, now, width, diff_is=elsewhere))
+        below.append(card(state, shown, now, width, diff_is=elsewhere, read=read))
         height -= len(review(state, shown).diff.lines) if elsewhere and ask else 0
     others = grouped(state, (p for p in open_ if p is not shown))
     below += [_waiting(state, group, now) for group in others[:3]]
@@ -272,11 +276,18 @@ def _node(row: models.NodeRow) -> Text:
 
 
 def card(
-    state: RunState, proposal: Proposal, now: float, width: int = 100, viewer: str = "", *, diff_is: str = ""
+    state: RunState,
+    proposal: Proposal,
+    now: float,
+    width: int = 100,
+    viewer: str = "",
+    *,
+    diff_is: str = "",
+    read: Read = read_inline,
 ) -> Panel:
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
     if proposal.call is not None:
-        return calls_card(state, [proposal], min(width, WIDEST_CARD), viewer)
+        return calls_card(state, [proposal], min(width, WIDEST_CARD), viewer, read=read)
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
     lines = alert_lines(shown["alerts"]) + study_lines(state, proposal, with_texts=True)
@@ -353,9 +364,9 @@ def _with_since(whole: Sequence[str], since: Sequence[str]) -> tuple[str, ...]:
     return ("Changes since the last revision:", *since, "", "The whole change:", *whole) if since else tuple(whole)
 
 
-def print_card(console: Console, state: RunState, proposal: Proposal, viewer: str) -> None:
+def print_card(console: Console, state: RunState, proposal: Proposal, viewer: str, *, read: Read = read_inline) -> None:
     """Print a proposal's card, and below it the whole diff."""
-    console.print(card(state, proposal, time.time(), console.width, viewer, diff_is="below"))
+    console.print(card(state, proposal, time.time(), console.width, viewer, diff_is="below", read=read))
     print_diff(console, state, proposal)
 
 

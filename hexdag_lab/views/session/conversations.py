@@ -17,7 +17,7 @@ from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
 from hexdag_lab.runtime.publish.item_values import state_in
 from hexdag_lab.runtime.publish.node_output import ANSWER
-from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.views.model.conversation import ConversationPage
 from hexdag_lab.views.model.conversation_data import ConversationAsked, ConversationData, RewindData, TurnData
@@ -141,7 +141,7 @@ class _Followed:
             view = self._run.view.seen_by(self._viewer)
             if version := self._asked.get("version"):
                 view = view.in_state(state_in(view.state, view.version(version).number))
-            page = ConversationPage(view.state, self._viewer, self._asked)
+            page = ConversationPage(view.state, self._viewer, self._asked, reader_of(view))
             message = ConversationMessage(t="conversation", key=self._key, shown=None, turns=page.turns, error="")
             if not self._test:
                 message["shown"] = self._read(view, page)

@@ -56,6 +56,7 @@ SENTENCES = [
     (ev.CaseListens(1, 0.0, "T1", 0, "s1"), "case T1 waits for a message"),
     (ev.CaseReceived(1, 0.0, "T1", 0, "s1", "T2"), "case T1 received T2"),
     (ev.CaseReceived(1, 0.0, "T1", 0, "s1"), "case T1 goes on without a message"),
+    (ev.RequestReplaced(1, 0.0, "solve", "t1", "t2"), "t2 replaces t1, because a new or edited message has come"),
     (ev.ListenerLeft(1, 0.0, "T1", "s1"), ""),
     (ev.DeadlinesPassed(1, 0.0, 0.0), ""),
     (ev.LoadDue(1, 0.0, 2), "the workers may try again to load v2"),

@@ -79,6 +79,13 @@ def test_a_card_counts_a_private_message_and_a_flood(lab, book):
     assert STOP not in json.dumps(state_of(lab, ME))
 
 
+def test_a_card_leads_with_the_text_of_a_message_and_not_with_its_longer_subject(lab, book):
+    desk, _ = asking_desk(lab, book)
+    add(desk, message("A", 2, "Stop!", subject="Re: Re: your order 4711"))
+    (unread,) = group_of(lab)["unread"]
+    assert (unread["body"], [field["name"] for field in unread["fields"]]) == ("Stop!", ["id", "subject"])
+
+
 def test_a_late_vote_over_http_is_told_why(lab, book):
     lab.add_agent(hx.HumanAgent("dana"))
     desk, old = asking_desk(lab, book)
