@@ -13,8 +13,8 @@ from typing import Any
 
 from hexdag_lab.core.base.data_secrets import masked_data
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.base.persistent.overlay import Overlay
-from hexdag_lab.core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
+from hexdag_lab.core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.stage_progress import failed_cases
 from hexdag_lab.core.machine.explain.story import story
@@ -55,7 +55,7 @@ class AssistantView:
     """
 
     def __init__(
-        self, run: Run, *, rows: bool, hidden: frozenset[str] = frozenset(), hidden_code: Hidden = NOTHING_HIDDEN
+        self, run: Run, *, rows: bool, hidden: frozenset[str] = frozenset(), hidden_code: HiddenCode = NOTHING_HIDDEN
     ) -> None:
         self.run, self.view, self._rows, self.hidden = run, _without_errors(run.view, hidden), rows, hidden
         self._sources: dict[str, str] = {}
@@ -158,7 +158,7 @@ class AssistantView:
     def why(self, node: str) -> str | None:
         """Why a node does not move; None while it moves or is done."""
         state = self.view.state
-        questions = Overlay({id_: self._asking(question) for id_, question in state.questions.items()})
+        questions = LayeredMap({id_: self._asking(question) for id_, question in state.questions.items()})
         return why(state._replace(questions=questions), node, FIXES)
 
     def story(self, node: str) -> list[str]:
@@ -243,7 +243,7 @@ def _without_errors(view: RunView, hidden: frozenset[str]) -> RunView:
     maps = [name for name in hidden & records.keys() if records[name].items.total is not None]
     for name in maps:
         records[name] = records[name]._replace(items=NO_ITEMS)
-    return view.in_state(view.state._replace(nodes=Overlay(records))) if failures or maps else view
+    return view.in_state(view.state._replace(nodes=LayeredMap(records))) if failures or maps else view
 
 
 def pictures_in(preview: Preview) -> Iterator[str]:

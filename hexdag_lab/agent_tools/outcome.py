@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.agents.prompt_context import framed, framed_lines
 from hexdag_lab.core.base.wording import first_few
-from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.machine.case_tests.review import REVIEWER, ended_test, requests_for
 from hexdag_lab.core.machine.explain.conversation import previous, rivals, thread
@@ -124,7 +124,7 @@ def rivals_of(state: RunState, proposal: Proposal) -> dict[str, Any]:
 
 
 def thread_text(
-    state: RunState, proposal: Proposal, viewer: str, tokens: int, *, values: bool, hidden: Hidden = NOTHING_HIDDEN
+    state: RunState, proposal: Proposal, viewer: str, tokens: int, *, values: bool, hidden: HiddenCode = NOTHING_HIDDEN
 ) -> str:
     """Return the earlier revisions with their requests, and the diff since the last one; empty for a first proposal."""
     if (old := previous(state, proposal)) is None:

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable, Mapping
 
 from hexdag_lab.agents.prompt_context import framed_lines
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.dag.code.display.hidden import HIDDEN, Hidden, withheld
+from hexdag_lab.core.dag.code.display.hidden import HIDDEN, HiddenCode, withheld
 from hexdag_lab.core.dag.code.secrets import masked, masked_code
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, file_text, needed
 from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params, undecorated
@@ -27,7 +27,7 @@ MOST_OTHERS = 60  #: names of unused helpers that are listed
 SPARE = 3000  #: characters of unused helpers that a study shows whole
 
 
-def function_text(run: Run, name: str, hidden: Hidden) -> str:
+def function_text(run: Run, name: str, hidden: HiddenCode) -> str:
     """Return the text of a node's function, without its decorator and without the owner's secrets."""
     spec = run.dag.nodes.get(name)
     return f"# {HIDDEN}" if spec is not None and hidden.covers(spec) else _shown(run.source(name), spec)
@@ -37,7 +37,9 @@ def _shown(text: str, spec: NodeSpec | None) -> str:
     return undecorated(text) if spec is not None and is_text(spec) else masked_code(undecorated(text))
 
 
-def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], hidden: Hidden, *, rows: bool) -> str:
+def source_text(
+    run: Run, name: str, offered: Mapping[GlobalName, Definition], hidden: HiddenCode, *, rows: bool
+) -> str:
     """Return the code of a node, of one of the owner's `offered` names, or of all nodes. Raises `UnknownNode`.
 
     A notebook's variables may hold data. So without `rows`, a constant has its value only if a node uses it."""
@@ -82,7 +84,7 @@ def _except(offered: Mapping[GlobalName, Definition], places: Container[GlobalNa
     return {place: part for place, part in offered.items() if place not in places}
 
 
-def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition], hidden: Hidden) -> str:
+def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition], hidden: HiddenCode) -> str:
     specs = (spec for spec in dag.nodes.values() if spec.name not in hidden.nodes)
     used = [part for spec in specs if spec.source for part in spec.source.definitions]
     known = {part.place: part for part in hidden.definitions([*offered.values(), *used])}
@@ -92,7 +94,7 @@ def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition], hidde
 
 
 def _nodes(
-    dag: Dag, texts: Mapping[str, str], offered: Mapping[GlobalName, Definition], hidden: Hidden, spare: int = 0
+    dag: Dag, texts: Mapping[str, str], offered: Mapping[GlobalName, Definition], hidden: HiddenCode, spare: int = 0
 ) -> str:
     """The functions of nodes after what they use. Unused names are listed, or shown if they fit `spare` characters."""
     used: dict[GlobalName, Definition] = {}

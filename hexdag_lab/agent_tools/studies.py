@@ -8,7 +8,7 @@ from types import MappingProxyType
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.wording import listed
-from hexdag_lab.core.dag.code.display.hidden import Hidden
+from hexdag_lab.core.dag.code.display.hidden import HiddenCode
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.studies.experiments import barred
@@ -64,13 +64,13 @@ def hidden_nodes(lab: Lab, agent: str, run: Run) -> frozenset[str]:
 
 def hidden_code(
     lab: Lab, agent: str, run: Run, offered: Mapping[GlobalName, Definition] = MappingProxyType({})
-) -> Hidden:
+) -> HiddenCode:
     """Return the code and the parameters of those holdouts. `offered`: the owner's further names."""
-    hidden = Hidden()
+    hidden = HiddenCode()
     for terms, dag in _guarded(lab, agent, run):
         inputs = lab.open_run(parent_of(terms.id)).state.inputs
         nodes, names = Withheld(dag, terms.may_change, terms.objective, terms.holdout_node, offered, inputs).hidden
-        hidden = hidden.union(Hidden(_in_run(nodes, terms, dag, run), names))
+        hidden = hidden.union(HiddenCode(_in_run(nodes, terms, dag, run), names))
     return hidden
 
 

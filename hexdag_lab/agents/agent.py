@@ -29,7 +29,7 @@ from hexdag_lab.core.votes.agent import Caps, Role, RoleName, event_patterns, ke
 ENDS_OF_NODES = ("NodeSucceeded", "NodeReused", "NodeFailed", "NodeSkipped")  #: the events of `holds=True`
 
 
-class Bench(NamedTuple):
+class AgentCallbacks(NamedTuple):
     """The callbacks with which an agent acts in the lab that has added it.
 
     Attributes:
@@ -94,7 +94,7 @@ class Agent:
     run: Callable[..., Any] | None = None
     seconds: float | None = None
     catalogued: bool = False
-    bench: Bench | None = field(default=None, repr=False)
+    bench: AgentCallbacks | None = field(default=None, repr=False)
     answer: Callable[..., Any] | None = field(default=None, kw_only=True)
     experiment: Callable[..., Any] | None = field(default=None, kw_only=True)
     holds: bool | Iterable[str] = field(default=False, kw_only=True)
@@ -241,7 +241,7 @@ class Agent:
         """Return the estimated cost of the nodes that a proposal starts."""
         return 0.0 if proposal.effect is None else float(proposal.effect.cost)
 
-    def _lab(self) -> Bench:
+    def _lab(self) -> AgentCallbacks:
         if self.bench is None:
             raise NotAllowed(f"agent {self.id} is not in a lab", rule="no-lab", fix="add it with lab.add_agent(agent)")
         return self.bench
@@ -261,3 +261,6 @@ def name_of(who: Any) -> str:
     if isinstance(who, str) and who:
         return who
     raise TypeError(f"expected an agent or its name, not {who!r}")
+
+
+Bench = AgentCallbacks  # its name until 0.8

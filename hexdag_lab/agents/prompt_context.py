@@ -19,7 +19,7 @@ from typing import Any
 from hexdag_lab.core.base.wording import counted, first_few, shortened
 from hexdag_lab.core.dag.catalog import Operation, operation_of
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.code.display.text_diff import TextDiff, source_or_note
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
@@ -338,7 +338,7 @@ def proposal_text(
     values: bool = True,
     whole: bool = False,
     evidence: Sequence[str] = (),
-    hidden: Hidden = NOTHING_HIDDEN,
+    hidden: HiddenCode = NOTHING_HIDDEN,
 ) -> str:
     """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted.
 
@@ -434,7 +434,7 @@ def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:
     return [spec for spec in added if not is_text(spec) and operation_of(state.operations, spec) is not None]
 
 
-def _diff(state: RunState, proposal: Proposal, values: bool, hidden: Hidden) -> TextDiff:
+def _diff(state: RunState, proposal: Proposal, values: bool, hidden: HiddenCode) -> TextDiff:
     """The diff of a proposal. The code of the catalog's operations is the owner's, and is left out."""
     change = proposal.changeset
     if len(added_operations(state, change)) == len(change.added) and not (

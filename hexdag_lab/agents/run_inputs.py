@@ -9,7 +9,7 @@ from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.wording import counted, first_lines
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.signature.annotations import UNKNOWN
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .prompt_context import framed
 from .signatures import type_of, type_text
@@ -27,13 +27,13 @@ class RunInput(NamedTuple):
     has_secret: bool = False
 
 
-def describe_inputs(inputs: Mapping[str, Kept], read: Callable[[str], Any]) -> dict[str, RunInput]:
+def describe_inputs(inputs: Mapping[str, ValueRef], read: Callable[[str], Any]) -> dict[str, RunInput]:
     """Describe each input. `read` returns the value for a name."""
     return {name: _described(name, kept, read) for name, kept in sorted(inputs.items())}
 
 
-def _described(name: str, kept: Kept, read: Callable[[str], Any]) -> RunInput:
-    if kept.size > MAX_READ:
+def _described(name: str, ref: ValueRef, read: Callable[[str], Any]) -> RunInput:
+    if ref.size > MAX_READ:
         return RunInput()
     try:
         value = read(name)
@@ -42,7 +42,7 @@ def _described(name: str, kept: Kept, read: Callable[[str], Any]) -> RunInput:
     safe = masked(name, value)
     text = ""
     # The text of another object, such as a client, may have a secret that no mask finds.
-    if kept.codec != "pickle" and not getattr(value, "shape", ()):
+    if ref.codec != "pickle" and not getattr(value, "shape", ()):
         text = framed(repr(safe), f"input {name}", MAX_VALUE)
         if isinstance(value, list | tuple | dict):
             text += f" ({counted(len(value), 'item')})"

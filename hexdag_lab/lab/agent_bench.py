@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from hexdag_lab.agents.agent import Bench
+from hexdag_lab.agents.agent import AgentCallbacks
 from hexdag_lab.core.base.errors import NotAllowed, Refused
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
@@ -15,7 +15,7 @@ from .proposal import ProposalHandle
 from .run import Run
 
 
-def bench_of(connection: Connection, agent: str) -> Bench:
+def bench_of(connection: Connection, agent: str) -> AgentCallbacks:
     """Return the functions that act in an agent's name. Both default to the lab's latest run."""
 
     def propose(change: Callable[[Dag], Changeset], reason: str) -> ProposalHandle:
@@ -30,7 +30,7 @@ def bench_of(connection: Connection, agent: str) -> Bench:
             raise NotAllowed(f"{agent} is not a member of run {run.id}", rule="no-seat", fix="lab.add_agent(agent)")
         return connection.client.desk.context(run.id, agent, run.view.seen_by(agent))
 
-    return Bench(propose=propose, context=context)
+    return AgentCallbacks(propose=propose, context=context)
 
 
 def _latest(connection: Connection) -> Run:

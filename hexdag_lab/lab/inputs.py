@@ -13,7 +13,7 @@ from hexdag_lab.core.dag.formats.untyped import argument, fitted
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.proposals.turn import MAX_MESSAGE
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.run_view import RunView
 
 
@@ -110,7 +110,7 @@ def _free(dag: Dag, node: str) -> set[str]:
 
 
 def inputs_of(
-    view: RunView, node: str, params: Callable[[NodeSpec], dict[str, Any]], read: Callable[[Kept], Any]
+    view: RunView, node: str, params: Callable[[NodeSpec], dict[str, Any]], read: Callable[[ValueRef], Any]
 ) -> dict[str, Any]:
     """The values that a node gets: its params, the run's inputs, and the results of its upstreams, as far as they are
     not skipped."""

@@ -36,7 +36,7 @@ from hexdag_lab.core.runs.cases import QueueTerms
 from hexdag_lab.core.runs.dry_run import DryRun, dry_run_of
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.runs.region import Region
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.core.studies.terms import is_study, parent_of
 from hexdag_lab.core.votes.agent import EXECUTOR, Caps, RoleName, Seat
@@ -543,7 +543,7 @@ class Lab:
                 return [remark for stored, live in pairs for remark in dead_defaults(stored, live)]
         return []
 
-    def _kept(self, inputs: Mapping[str, Any]) -> FrozenDict[Kept]:
+    def _kept(self, inputs: Mapping[str, Any]) -> FrozenDict[ValueRef]:
         return FrozenDict({composed(name): self._connection.shipping.keep(value) for name, value in inputs.items()})
 
     def _start(
@@ -552,7 +552,7 @@ class Lab:
         defined_in: str,
         *,
         run_id: str | None,
-        inputs: FrozenDict[Kept],
+        inputs: FrozenDict[ValueRef],
         schedule: Schedule = "ready",
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,

@@ -43,7 +43,7 @@ from hexdag_lab.runtime.publish.run_view import ProposalView, RunView
 from hexdag_lab.runtime.publish.trial_actions import trial_change_lines
 from hexdag_lab.worker.context import context as node_context
 
-from .connection.connection import Connection, Waits
+from .connection.connection import BallotSaved, Connection
 from .file_check import checked_state
 from .file_support import file_support
 from .kernel import public_names
@@ -375,7 +375,7 @@ class ProposalHandle(ProposalView):
         evidence = self._proposal.evidence
         if message.choice is Choice.APPROVE and evidence is not None and evidence.new_columns:
             file_support().remember_approval(self._connection, self._state, self._id, message.by)
-        if isinstance(answer, Waits):
+        if isinstance(answer, BallotSaved):
             return Voted(str(answer), waits=True)
         if evidence is not None and message.choice is Choice.REQUEST_CHANGES and self.answer:
             self._connection.read(evidence.study)  # a follower reads the two journals apart
@@ -440,7 +440,7 @@ class ProposalHandle(ProposalView):
         """
         new = renewal_id(self._id)
         answer = self._command(replace(self._ballot(by, choice, reason, via, **about), proposal=new, renews=self._id))
-        if isinstance(answer, Waits):
+        if isinstance(answer, BallotSaved):
             return Voted(str(answer), waits=True)
         self._connection.feed(self._run_id).wait(lambda state: new in state.proposals, 30)
         return ProposalHandle(self._connection, self._run_id, new)

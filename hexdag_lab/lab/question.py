@@ -13,7 +13,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.question import WAS_DONE, Question
 from hexdag_lab.runtime.publish.question_view import QuestionView
 
-from .connection.connection import Connection, Waits
+from .connection.connection import BallotSaved, Connection
 from .kernel import public_names
 from .proposal import Voted
 from .run_index import unknown_id
@@ -94,7 +94,7 @@ class QuestionHandle(QuestionView):
             value = {WAS_DONE: result}
         message = ms.AnswerQuestion(time.time(), self._id, name_of(by), self.written(value), via, seen)
         answer = self._connection.command(self._run_id, message)
-        return Voted(str(answer), waits=True) if isinstance(answer, Waits) else None
+        return Voted(str(answer), waits=True) if isinstance(answer, BallotSaved) else None
 
     def wait(self, timeout: float | None = None) -> Any:
         """Wait for the answer. `await question` does the same.

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.explain.dry_runs import USE_A_DRY_RUN, inputs_digest
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import values_of
@@ -19,13 +19,13 @@ from .kernel import in_kernel
 from .run_index import MAX_EARLIER_RUNS, run_ids
 
 
-def warn_of_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, Kept]) -> None:
+def warn_of_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, ValueRef]) -> None:
     """It goes by nodes and inputs, because a model rewords each action."""
     if text := connection.run(_repeated_work(connection.store, dag, inputs, is_interactive=in_kernel())):
         warnings.warn_explicit(f"{text}. {USE_A_DRY_RUN}", UserWarning, "a new run", 0)
 
 
-async def _repeated_work(store: Store, dag: Dag, inputs: Mapping[str, Kept], *, is_interactive: bool) -> str:
+async def _repeated_work(store: Store, dag: Dag, inputs: Mapping[str, ValueRef], *, is_interactive: bool) -> str:
     runs = (await run_ids(store))[-MAX_EARLIER_RUNS:][::-1]
     summaries = await values_of(store, [store_schema.summary(run) for run in runs])
     for run, summary in zip(runs, summaries, strict=True):

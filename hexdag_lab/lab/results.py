@@ -23,7 +23,7 @@ from hexdag_lab.core.machine.explain.outdated import why_outdated
 from hexdag_lab.core.machine.explain.turns import failed_agents, why_no_plan
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, Failure, NodeState, RunStatus
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.results import READ_TIMEOUT
 from hexdag_lab.runtime.publish.results_shown import missing_metric
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -58,14 +58,14 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
     return results if results.absent or Unread in map(type, found.values()) else found
 
 
-def _stays(connection: Connection, state: RunState, name: str, result: Kept) -> bool:
+def _stays(connection: Connection, state: RunState, name: str, result: ValueRef) -> bool:
     """Whether a result is stored or about to be, so that it can still be read after a change has replaced it."""
     if result.where != "pool":
         return True
     return state.dag.nodes[name].durable is not False and name not in state.lost and connection.client.writes_results()
 
 
-def read_result(connection: Connection, run_id: str, name: str, fence: int, result: Kept) -> Any:
+def read_result(connection: Connection, run_id: str, name: str, fence: int, result: ValueRef) -> Any:
     """Return a result, also one that a change has replaced since."""
     read = partial(connection.client.reader(run_id), name, fence, result)
     try:

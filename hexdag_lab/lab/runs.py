@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.cases import QueueTerms
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, Models
 from hexdag_lab.core.runs.run import NodeState, Outcome
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import is_study, parent_of
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
@@ -50,12 +50,12 @@ def start(
     dag: Dag,
     *,
     run_id: str | None,
-    inputs: FrozenDict[Kept],
+    inputs: FrozenDict[ValueRef],
     schedule: str,
     policy: Policy,
     budget: Budget | None,
     tool_policy: Policy | None = None,
-    done: Mapping[str, Kept] | None = None,
+    done: Mapping[str, ValueRef] | None = None,
     known: Mapping[str, Outcome] | None = None,
     defined_in: str = "",
     models: Models = DEFAULT_MODELS,

@@ -13,7 +13,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import HexdagError, SchemaError, StaleBase
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import limited_nesting
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.text_diff import FunctionText
 from hexdag_lab.core.dag.code.proposed_text.changes import (
@@ -320,4 +320,4 @@ def state_after(state: RunState, change: Changeset) -> RunState:
     for name in by_hand & nodes.keys():
         if ups := sorted(dag.dependencies(name) & again):
             nodes[name] = nodes[name]._replace(stale=f"its input {ups[0]} ran again")
-    return state._replace(dag=dag, nodes=Overlay(nodes))
+    return state._replace(dag=dag, nodes=LayeredMap(nodes))

@@ -19,7 +19,7 @@ from hexdag_lab.core.dag.forms import form_of
 from hexdag_lab.core.dag.regions import tidied_regions, tidying_in
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import openings
-from hexdag_lab.core.runs.files import NO_FILES, Files, Site
+from hexdag_lab.core.runs.files import NO_FILES, Files, LabLocation
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.worker.files.stamps import Disk
 
@@ -35,14 +35,14 @@ def plan_of(state: RunState) -> FilePlan | None:
     return next(filter(None, plans), None)
 
 
-def present_path(plan: FilePlan, site: Site) -> Path:
+def present_path(plan: FilePlan, site: LabLocation) -> Path:
     """Return where a study's file is now, if it has moved together with the lab."""
     if plan.first_run.sources is None:
         return Path(plan.path)
     return Path(Disk(site).moved(plan.path, plan.first_run.sources))
 
 
-def changed_sources(state: RunState, site: Site, path: Path | None = None) -> str:
+def changed_sources(state: RunState, site: LabLocation, path: Path | None = None) -> str:
     """Say which data file, module or code behind a file's score has changed, and how to measure again; else "".
 
     `path` is the file to compare. It defaults to the study's own."""
@@ -59,7 +59,7 @@ def changed_sources(state: RunState, site: Site, path: Path | None = None) -> st
     return f"{change}. {again}: hexdag-lab improve {path.name} --again, or hx.improve(…, again=True)"
 
 
-def changed_data(plan: FilePlan, site: Site) -> str | None:
+def changed_data(plan: FilePlan, site: LabLocation) -> str | None:
     """Say which of the files that a study cannot change is no longer as it was, as `Disk.change` does."""
     return Disk(site).change(_fixed_sources(plan))
 

@@ -15,7 +15,7 @@ from hexdag_lab.core.machine.trials.record import Rewind, TrialPlan
 from hexdag_lab.core.runs.items import ItemChoice
 from hexdag_lab.core.runs.question import misfit
 from hexdag_lab.core.runs.steps import StepOutcome
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.run_view import RunView, step_reader
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 from hexdag_lab.serialization.item_keys import key_text
@@ -52,7 +52,7 @@ def plan_for_code(view: RunView, change: Changeset, nodes: list[str], items: int
     return TrialPlan(tuple(nodes), change, choice)
 
 
-def rewind_of(view: RunView, plan: TrialPlan, from_step: int, result: Any, keep: Callable[[Any], Kept]) -> Rewind:
+def rewind_of(view: RunView, plan: TrialPlan, from_step: int, result: Any, keep: Callable[[Any], ValueRef]) -> Rewind:
     steps = _steps_to_rewind(view, plan)
     last = len(steps) if result is AS_RECORDED else len(steps) - 1
     if type(builtin(from_step)) is not int or not 0 <= from_step <= last:

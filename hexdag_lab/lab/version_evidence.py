@@ -22,7 +22,7 @@ from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.core.runs.metrics import Direction, Ranking
 from hexdag_lab.core.runs.result_metrics import VALUE, journaled_direction, journaled_metric
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.run_view import RunView, preview_in
 from hexdag_lab.scores.measure import LONGEST_WHY, numbers_of
 from hexdag_lab.scores.paired import PairedMeasure, measure_pair
@@ -199,7 +199,7 @@ class _StoredScores:
                 self._read[key] = shortened(text, LONGEST_WHY).rstrip(".")
         return self._read[key]
 
-    def _load(self, name: str, fence: int, result: Kept, metric: str) -> Score | None:
+    def _load(self, name: str, fence: int, result: ValueRef, metric: str) -> Score | None:
         key = (_id_of(name, fence, result), metric)
         if key in self._loaded and result.where != PRUNED:
             return self._loaded[key]
@@ -221,7 +221,7 @@ class _StoredScores:
         return f"The result of {name} was outdated in v{number}. Compare a version in which it was up to date."
 
 
-def _id_of(name: str, fence: int, result: Kept) -> str:
+def _id_of(name: str, fence: int, result: ValueRef) -> str:
     return result.sha256 or f"{name}#{fence}"  # one that is only in a worker's memory has no hash yet
 
 

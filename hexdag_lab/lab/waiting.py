@@ -29,7 +29,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeState, RunStatus
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policy import Verdict
 from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.publish.feed import Feed
@@ -120,14 +120,14 @@ def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:
             await_preview(feed, partial(_preview_of, name))
 
 
-def await_preview(feed: Feed, find: Callable[[RunState], Kept | None]) -> None:
+def await_preview(feed: Feed, find: Callable[[RunState], ValueRef | None]) -> None:
     """Wait until the preview that `find` returns is no placeholder."""
     if seconds := awaited_for(find(feed.state)):
         with suppress(TimeoutError, HexdagError):  # its worker is gone, or the lab is closed
             feed.wait(lambda state: not awaited_for(find(state)), seconds)
 
 
-def _preview_of(name: str, state: RunState) -> Kept | None:
+def _preview_of(name: str, state: RunState) -> ValueRef | None:
     return state.nodes[name].preview if name in state.nodes else None
 
 

@@ -15,12 +15,12 @@ from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
-from hexdag_lab.support.step_tickets import Decision
+from hexdag_lab.support.step_handles import Decision
 
 from .failures import BUSY
 from .formats import format_of_retrieval
-from .pacing.pacer import PaceableTicket, PacedCall
-from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, TakesBills, done_future
+from .pacing.pacer import PaceableHandle, PacedCall
+from .recorder import CallEnd, CallHandle, MadeResponse, Recorder, TakesBills, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -69,9 +69,9 @@ class TappedCall:
         with_usage: The content to send in place of the user's, if any.
     """
 
-    def __init__(self, request: ModelRequest, recorder: Recorder, ticket: CallTicket, with_usage: bytes | None) -> None:
-        self.request, self.ticket, self.with_usage = request, ticket, with_usage
-        self.paced = ticket.paced if isinstance(ticket, PaceableTicket) else None
+    def __init__(self, request: ModelRequest, recorder: Recorder, handle: CallHandle, with_usage: bytes | None) -> None:
+        self.request, self.handle, self.with_usage = request, handle, with_usage
+        self.paced = handle.paced if isinstance(handle, PaceableHandle) else None
         self._recorder = recorder
         self._response: ResponseReader | None = None
         self._has_ended = False
@@ -86,8 +86,8 @@ class TappedCall:
             if request is None:
                 return None
             with_usage = None if (request.address, request.model) in _without_usage else request.content_with_usage()
-            ticket = recorder.begin(request)
-            return None if ticket is None else cls(request, recorder, ticket, with_usage)
+            handle = recorder.begin(request)
+            return None if handle is None else cls(request, recorder, handle, with_usage)
         except Exception as error:
             recorder.complain(f"a call of a model was sent, but not recorded ({type(error).__name__})")
             return None
@@ -102,8 +102,8 @@ class TappedCall:
             return None
         lowered = {name.lower(): value for name, value in headers.items()}
         request = ModelRequest(api_format, url, lowered, b"", {})
-        ticket = recorder.begin_retrieval(request)
-        return None if ticket is None else cls(request, recorder, ticket, None)
+        handle = recorder.begin_retrieval(request)
+        return None if handle is None else cls(request, recorder, handle, None)
 
     def admit(self) -> None:
         for check in before_sending:
@@ -134,7 +134,7 @@ class TappedCall:
             return shown + rest, recorded
         if self._response.is_stream:
             with suppress(Exception):  # it is only a glimpse
-                self.ticket.show(self._response)
+                self.handle.show(self._response)
         return shown, None
 
     def finish(self) -> tuple[bytes, Future[None]]:
@@ -156,7 +156,7 @@ class TappedCall:
     def withdraw(self) -> Future[None]:
         """The provider has not accepted the call, and will not get it any more."""
         self._has_ended = True
-        return self.ticket.end(None)
+        return self.handle.end(None)
 
     def _read_rest(self) -> bytes:
         return b"" if self._response is None or self._has_ended else self._response.finish()
@@ -168,7 +168,7 @@ class TappedCall:
         if end.response is not None and (bug := end.response.bug):
             self._recorder.complain(f"an answer of a model could not be recorded ({bug})")
             end = end._replace(fault="lost", cause=bug)
-        return self.ticket.end(end)
+        return self.handle.end(end)
 
 
 def is_unreachable(error: BaseException | None) -> bool:
@@ -205,14 +205,14 @@ def wait(future: Future[T]) -> T:
 def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse]) -> BlockingResponse:
     """Return the response for the caller. `send` sends the user's request, with other content if it is given some."""
     try:
-        made = wait(call.ticket.decision)
+        made = wait(call.handle.decision)
         if made is None:
             call.admit()
     except BaseException:
-        call.ticket.end(None)
+        call.handle.end(None)
         raise
     if made is not None:
-        return _blocking(made, call.ticket)
+        return _blocking(made, call.handle)
     if call.paced is not None:
         send = partial(_send_paced, call, call.paced, send)
     try:
@@ -248,7 +248,7 @@ def _send_paced(
             raise
         if isinstance(order, MadeResponse):
             wait(call.withdraw())
-            return _blocking(order, call.ticket)._replace(close=lambda: None)
+            return _blocking(order, call.handle)._replace(close=lambda: None)
         if order == "give up" and refused is not None:
             break
         paced.note_sent()
@@ -263,9 +263,9 @@ def _send_paced(
     return refused
 
 
-def _blocking(made: MadeResponse, ticket: CallTicket) -> BlockingResponse:
+def _blocking(made: MadeResponse, handle: CallHandle) -> BlockingResponse:
     chunks = iter(lambda: wait(made.next_chunk()), b"")
-    return BlockingResponse(made.status, made.headers, chunks, lambda: ticket.end(None))
+    return BlockingResponse(made.status, made.headers, chunks, lambda: handle.end(None))
 
 
 def _pass_on(call: TappedCall, chunks: Iterator[bytes]) -> Iterator[bytes]:
@@ -347,14 +347,14 @@ def _wake_all(waiting: list[asyncio.Future[None]]) -> None:
 async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaitable[AsyncResponse]]) -> AsyncResponse:
     """Like `exchange`."""
     try:
-        made = await wait_async(call.ticket.decision)
+        made = await wait_async(call.handle.decision)
         if made is None:
             call.admit()
     except BaseException:
-        call.ticket.end(None)
+        call.handle.end(None)
         raise
     if made is not None:
-        return _async(made, call.ticket)
+        return _async(made, call.handle)
     if call.paced is not None:
         send = partial(_send_paced_async, call, call.paced, send)
     try:
@@ -389,7 +389,7 @@ async def _send_paced_async(
             raise
         if isinstance(order, MadeResponse):
             await wait_async(call.withdraw())
-            return _async(order, call.ticket)._replace(close=_stay_closed)
+            return _async(order, call.handle)._replace(close=_stay_closed)
         if order == "give up" and refused is not None:
             break
         paced.note_sent()
@@ -415,13 +415,13 @@ async def _stay_closed() -> None:
     pass
 
 
-def _async(made: MadeResponse, ticket: CallTicket) -> AsyncResponse:
+def _async(made: MadeResponse, handle: CallHandle) -> AsyncResponse:
     async def chunks() -> AsyncIterator[bytes]:
         while chunk := await wait_async(made.next_chunk()):
             yield chunk
 
     async def close() -> None:
-        ticket.end(None)
+        handle.end(None)
 
     return AsyncResponse(made.status, made.headers, chunks(), close)
 

@@ -6,7 +6,7 @@ import time
 from concurrent.futures import Future
 from typing import NamedTuple
 
-from .recorder import CallEnd, CallTicket, MadeResponse, done_future
+from .recorder import CallEnd, CallHandle, MadeResponse, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -32,8 +32,8 @@ class CallListener:
         self.calls: list[HeardCall] = []
         self.complaints: list[str] = []
 
-    def begin(self, request: ModelRequest) -> CallTicket | None:
-        return _ListeningTicket(self, request)
+    def begin(self, request: ModelRequest) -> CallHandle | None:
+        return _ListeningHandle(self, request)
 
     def note(self, heard: HeardCall) -> None:
         """Take a call that has ended."""
@@ -46,7 +46,7 @@ class CallListener:
         self.complaints.append(text)
 
 
-class _ListeningTicket:
+class _ListeningHandle:
     def __init__(self, listener: CallListener, request: ModelRequest) -> None:
         self.decision: Future[MadeResponse | None] = done_future(None)
         self._listener = listener

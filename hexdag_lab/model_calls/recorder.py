@@ -77,7 +77,7 @@ class MadeResponse(NamedTuple):
         return response._replace(headers={**response.headers, "x-should-retry": "false"})
 
 
-class CallTicket(Protocol):
+class CallHandle(Protocol):
     """One call in the hands of a recorder. Any thread may use it."""
 
     @property
@@ -92,7 +92,7 @@ class CallTicket(Protocol):
 
 
 class Recorder(Protocol):
-    def begin(self, request: ModelRequest) -> CallTicket | None:
+    def begin(self, request: ModelRequest) -> CallHandle | None:
         """Take a call; None leaves it alone."""
 
     def complain(self, text: str) -> None:
@@ -110,7 +110,7 @@ class Recorder(Protocol):
 class TakesBills(Protocol):
     """A recorder whose calls count when their usage comes with a later request."""
 
-    def begin_retrieval(self, request: ModelRequest) -> CallTicket | None:
+    def begin_retrieval(self, request: ModelRequest) -> CallHandle | None:
         """Take a request for the response of an earlier call. It has no body, and is always sent."""
 
 
@@ -224,3 +224,6 @@ def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) 
             return fn(*args, **kwargs)
     finally:
         _of_threads.pop(thread, None)
+
+
+CallTicket = CallHandle  # its name until 0.8

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.secrets import masked_known
 from hexdag_lab.core.runs.model_calls import CallText
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .formats import format_of
 from .formats.format import ChatMessage, ModelAnswer, as_object, well_formed
@@ -104,7 +104,7 @@ class _EarlierRequest:
     text: str
     position: int
     anchors: list[int]
-    batch: Kept | None = None
+    batch: ValueRef | None = None
 
     @property
     def memory(self) -> int:
@@ -119,14 +119,14 @@ class _EarlierRequest:
 class TextWriter:
     """Stores the texts of one attempt, and what its requests repeat only once. It belongs to one thread."""
 
-    def __init__(self, store: Callable[[bytes], Kept]) -> None:
+    def __init__(self, store: Callable[[bytes], ValueRef]) -> None:
         self._store = store
         self._anchors: dict[int, tuple[_EarlierRequest, int]] = {}
         self._requests = OrderedDict[_EarlierRequest, None]()  # the least recently used one first
         self._memory = 0
         self._max_memory = MAX_WRITER_BYTES
 
-    def write(self, texts: Sequence[CallTexts]) -> Kept:
+    def write(self, texts: Sequence[CallTexts]) -> ValueRef:
         """Store a batch. Raises what the store raises."""
         requests = [_EarlierRequest(call.request, position, []) for position, call in enumerate(texts)]
         entries = [
@@ -229,9 +229,9 @@ def _count_equal(is_equal: Callable[[int, int], bool], limit: int) -> int:
 class TextReader:
     """Reads stored texts, on any thread. `read_batch` returns the decoded JSON of a batch."""
 
-    def __init__(self, read_batch: Callable[[Kept], Any]) -> None:
+    def __init__(self, read_batch: Callable[[ValueRef], Any]) -> None:
         self._read_batch = read_batch
-        self._batches = OrderedDict[Kept, Any]()  # the least recently used one first
+        self._batches = OrderedDict[ValueRef, Any]()  # the least recently used one first
         self._memory = 0
         self._last: tuple[CallText | None, str] = None, ""  # the next turn repeats it
         self._lock = threading.Lock()
@@ -275,7 +275,7 @@ class TextReader:
             if isinstance(part, str):
                 found.append(part[first:last])
                 continue
-            batch = Kept("json", part.size, part.sha256, where="blob") if part.sha256 else where.batch
+            batch = ValueRef("json", part.size, part.sha256, where="blob") if part.sha256 else where.batch
             found.append((CallText(batch, part.position), part.start + first, part.start + last))
         return found
 
@@ -291,7 +291,7 @@ class TextReader:
                 return CallTexts(path, "", status, content_type, response), parts
         raise SchemaError(DAMAGED)
 
-    def _batch(self, batch: Kept) -> Any:
+    def _batch(self, batch: ValueRef) -> Any:
         if batch not in self._batches:
             while self._memory > MAX_READER_BYTES:
                 oldest, _ = self._batches.popitem(last=False)

@@ -92,7 +92,7 @@ _ADVICE_FOR_LIMITS = (
 )
 
 
-class Loaded(NamedTuple):
+class LoadedCode(NamedTuple):
     """The code of a node: its function, the model classes of its input and result, and its callbacks.
 
     `parameters` and `has_safe_points` describe the function. They are computed once for all attempts."""
@@ -112,7 +112,7 @@ class Loaded(NamedTuple):
     unchecked: Sequence[Fact] = ()  # of a copy that no attempt has loaded; they stay with it if it is packed again
     messages: int | None = None  #: how many its globals had at first, if it has a client
 
-    def with_classes(self, classes: Mapping[tuple[str, str], type]) -> Loaded:
+    def with_classes(self, classes: Mapping[tuple[str, str], type]) -> LoadedCode:
         """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
 
         def own(cls: type) -> type:
@@ -157,9 +157,9 @@ def pack(spec: NodeSpec) -> bytes:
     models = tuple(model and model.cls for model in (spec.in_model, spec.out_model))
     parts: tuple[Any, ...] = (spec.fn, *models, *(callbacks if any(wanted) else ()))
     if classes := classes_of(spec):
-        parts = Loaded(*parts).with_classes(classes)
+        parts = LoadedCode(*parts).with_classes(classes)
     if spec.preview is not None or spec.sample is not None or setup is not None:
-        parts = Loaded(*parts)._replace(preview=spec.preview, sample=spec.sample, setup=setup)
+        parts = LoadedCode(*parts)._replace(preview=spec.preview, sample=spec.sample, setup=setup)
     mark = _appendix(b"1", _ASYNC) if is_async(spec.fn) else b""
     return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data, setup=setup) + mark + _source_of(spec.fn)
 
@@ -419,7 +419,7 @@ class RunCode(NamedTuple):
     each difference between the globals and their originals that does not fail the node."""
 
     scope: str
-    on_load: Callable[[Loaded, bytes], None]
+    on_load: Callable[[LoadedCode, bytes], None]
     stand_in: Callable[[clients.ClientVariables], None] | None = None
     warn: Callable[[str], None] = lambda text: None
 
@@ -432,10 +432,10 @@ class _Loaded:
 
     def __init__(self, most: int) -> None:
         self._most = most
-        self._found: OrderedDict[tuple[str, str, bytes], Loaded] = OrderedDict()
+        self._found: OrderedDict[tuple[str, str, bytes], LoadedCode] = OrderedDict()
         self._lock = threading.Lock()
 
-    def __call__(self, data: bytes, digest: str, supervise: Supervise = operator.call) -> Loaded:
+    def __call__(self, data: bytes, digest: str, supervise: Supervise = operator.call) -> LoadedCode:
         """The code of a node, loaded once for each run, so that no run sees the globals of another."""
         run = run_code.get()
         variables = variables_in(data) or {}
@@ -448,7 +448,7 @@ class _Loaded:
                 unlocked = None if run is None else partial(self._run_unlocked, supervise)
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
-                    found = Loaded(*unpack(data, digest, classes, key[0], unlocked))
+                    found = LoadedCode(*unpack(data, digest, classes, key[0], unlocked))
                 facts = found.unchecked or facts_in(data)
                 if run is not None:
                     _compare_with_original(found, facts, run)
@@ -466,11 +466,11 @@ class _Loaded:
             run.on_load(found, data)
         return found
 
-    def copy(self, data: bytes, digest: str) -> Loaded:
+    def copy(self, data: bytes, digest: str) -> LoadedCode:
         """Another copy of code that is loaded, with globals of its own."""
         run = run_code.get()
         with self._lock:
-            return Loaded(
+            return LoadedCode(
                 *unpack(
                     data,
                     digest,
@@ -487,7 +487,7 @@ class _Loaded:
         finally:
             self._lock.acquire()
 
-    def forget(self, loaded: Loaded) -> None:
+    def forget(self, loaded: LoadedCode) -> None:
         """Drop some code and all that shares a class with it, so that the next attempts get new copies."""
         classes = set(loaded.brought.values())
         with self._lock:
@@ -499,14 +499,14 @@ class _Loaded:
 load = _Loaded(256)
 
 
-def _is_loaded_afresh(cached: Loaded, data: bytes) -> bool:
+def _is_loaded_afresh(cached: LoadedCode, data: bytes) -> bool:
     """A retry must not continue an agent's conversation, and another node may have undone the work of `setup=`."""
     if cached.unchecked or cached.setup or (traits_of(data) or Traits()).agent:
         return True
     return cached.messages is not None and cached.messages != count_messages(cached.fn)
 
 
-def _compare_with_original(loaded: Loaded, facts: Sequence[Fact], run: RunCode) -> None:
+def _compare_with_original(loaded: LoadedCode, facts: Sequence[Fact], run: RunCode) -> None:
     if run.stand_in is not None:  # a sandbox gets no server
         facts = [fact for fact in facts if fact.kind != "address"]
     if facts:
@@ -807,3 +807,6 @@ def has_safe_points(fn: Callable[..., Any]) -> bool:
     code = getattr(fn, "__code__", None)
     generates = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
     return generates or "checkpoint" in getattr(code, "co_names", ())
+
+
+Loaded = LoadedCode  # its name until 0.8

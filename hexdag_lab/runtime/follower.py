@@ -23,17 +23,17 @@ from hexdag_lab.core.machine.proposals.signatures import Signable
 from hexdag_lab.core.machine.questions.questions import unanswered
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.region import Region
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.ports import CommitRefused, Store, StoreAway
 
-from .agents.agent_runner import AgentRunner, Door, Functions
+from .agents.agent_runner import AgentFunctions, AgentRunner, Door
 from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping
 from .journal import store_schema
 from .journal.agent_keys import Keys
 from .journal.hmac_key import HmacKey
-from .journal.journal import Past
+from .journal.journal import EventHistory
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
 from .leader.leader_lease import LEASE_SECONDS, health, holding, led, said_by_leader
@@ -170,7 +170,7 @@ class Remote:
 
     # -- agents of this process
 
-    async def register(self, agent: str, functions: Functions) -> None:
+    async def register(self, agent: str, functions: AgentFunctions) -> None:
         """These are the functions of an agent here; its seat names this desk, which others can see from now on."""
         self.desk.register(agent, functions)
         await self.presence()
@@ -214,7 +214,7 @@ class Remote:
                 known.add(("", turn.agent, str(turn.id)))
                 self.desk.ask_reply(run, turn.id, turn.agent)
         hooks = {name: seen for name, seen in state.hooks.items() if name in names}
-        if isinstance(events, Past):  # the events that they have not seen; older ones may have to be read first
+        if isinstance(events, EventHistory):  # the events that they have not seen; older ones may have to be read first
             past = events
             events = await asyncio.to_thread(lambda: past[min(hooks.values(), default=state.seq) :])
         self.desk.saw(run, hooks, events)
@@ -224,17 +224,17 @@ class Remote:
         feed = self.feed(run)
         return RunView(feed.state, self.reader(run), measured=feed.measured)
 
-    def reader(self, run: str) -> Callable[[str, int, Kept], Any]:
+    def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """How results of a run are read."""
 
-        def read(node: str, fence: int, kept: Kept) -> Any:
+        def read(node: str, fence: int, kept: ValueRef) -> Any:
             if kept.where == "pool":
                 kept = self._fetched(run, node, fence)
             return self._shipping.read(kept, f"the result of {node}")
 
         return read
 
-    def _fetched(self, run: str, node: str, fence: int) -> Kept:
+    def _fetched(self, run: str, node: str, fence: int) -> ValueRef:
         """Where a result is that was in the workers' memory only, once the leader has kept it; not on our own loop."""
         if (now := kept_by_now(self.feed(run).state, node, fence)) is not None:
             return now

@@ -17,7 +17,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.runs.cases import NewCase
 from hexdag_lab.core.runs.failure import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from . import stored, values
 from .case_keys import group_of, keyed_cases
@@ -31,7 +31,7 @@ GROUP_OVERHEAD = 100  #: further bytes of a case with a group or a failure, with
 _DECIMAL = re.compile(r"-?\d+\.\d+")
 
 
-def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], Kept], group: str = "") -> list[NewCase]:
+def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], ValueRef], group: str = "") -> list[NewCase]:
     """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large.
 
     `group` is the field that names a case's group. A case without it gets a `failure`."""
@@ -106,7 +106,7 @@ def polled_cases(result: Any, put: stored.WriteBlob | None, group: str = "") -> 
         problem = f"the source of a queue must return a dict by key, not {type(result).__name__}"
         raise SchemaError(f'{problem}; return {{ticket["id"]: ticket for ticket in tickets}}, or {{}} for no case')
 
-    def keep(value: Any) -> Kept:
+    def keep(value: Any) -> ValueRef:
         if put is None:
             return values.encode(value)
         kept = stored.keep(value, put)

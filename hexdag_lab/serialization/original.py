@@ -13,7 +13,7 @@ from pickle import PickleBuffer
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from . import values
 
@@ -61,7 +61,7 @@ class Original(NamedTuple):
 
         return self._replace(buffers=sealed(self.buffers))
 
-    def kept(self) -> Kept:
+    def kept(self) -> ValueRef:
         """The value in encoded form, as from `values.encode`."""
         if not self.buffers:
             return values.kept(self.codec, self.data)
@@ -75,7 +75,7 @@ class Original(NamedTuple):
         return self._replace(buffers=tuple(b if _is_alone(b) else PickleBuffer(_copied(b)) for b in self.buffers))
 
 
-class Handle(NamedTuple):
+class UncopiedValue(NamedTuple):
     """A value that cannot be copied, such as a data set in an open file. All readers in a process share it."""
 
     value: Any
@@ -85,16 +85,16 @@ class Handle(NamedTuple):
         """The object itself."""
         return self.value
 
-    def kept(self) -> Kept:
+    def kept(self) -> ValueRef:
         """Always raises a `SchemaError` that explains why the value cannot be stored."""
         return values.encode(self.value)
 
-    def apart(self) -> Handle:
+    def apart(self) -> UncopiedValue:
         """Return this handle itself, because its value cannot be copied."""
         return self
 
 
-def original(value: Any) -> Original | Handle:
+def original(value: Any) -> Original | UncopiedValue:
     """The `Original` of a value; see `Original.apart`. Raises `SchemaError` if it can be neither copied nor shared."""
     beside: list[PickleBuffer] = []
     try:
@@ -103,7 +103,7 @@ def original(value: Any) -> Original | Handle:
         size = values.rough_size(value)
         if size is None or size <= values.INLINE:
             raise
-        return Handle(value, size)
+        return UncopiedValue(value, size)
     if not beside:
         return Original(codec, data)
     from .parts import layout_of
@@ -136,3 +136,6 @@ def _references(buffer: PickleBuffer) -> float:
         most, array = max(most, sys.getrefcount(array)), array.base
     own = array is None or isinstance(array, Block)  # other memory, such as that of a file, may be modified
     return most if most and own else inf
+
+
+Handle = UncopiedValue  # its name until 0.8

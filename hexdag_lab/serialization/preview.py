@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.field_types import DirectedNumber
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import and_more, dots_more
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.scores.metrics import metrics_of
 from hexdag_lab.support.stopped import Stopped
 
@@ -362,7 +362,7 @@ def placeholder() -> Preview:
     return Preview("none", PENDING_TEXT, {"since": time.time()})
 
 
-def awaited_for(preview: Kept | None) -> float:
+def awaited_for(preview: ValueRef | None) -> float:
     """Return how many more seconds a reader should wait for a stored preview to be replaced; 0 if it is final."""
     if preview is None or preview.inline is None or not preview.inline.startswith(_START):
         return 0.0

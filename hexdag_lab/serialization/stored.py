@@ -6,68 +6,68 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from hexdag_lab.blobs import FileBlobs
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from . import values
-from .original import Handle, Original, original
+from .original import Original, UncopiedValue, original
 
 ReadBlob = Callable[[str], bytes]
 WriteBlob = Callable[[bytes], str]
 _LENGTH = 8  #: bytes that give the length of a part which travels inline
 
 
-def keep(value: Any, put: WriteBlob) -> Kept:
+def keep(value: Any, put: WriteBlob) -> ValueRef:
     """Encode a value. A large one is written to the blob store. Raises `SchemaError` if it cannot be encoded."""
     made = original(value)
     return made.kept() if made.size <= values.INLINE else write(made, put)
 
 
-def write(made: Original | Handle, put: WriteBlob) -> Kept:
+def write(made: Original | UncopiedValue, put: WriteBlob) -> ValueRef:
     """Write a value to the blob store, and return the reference to it."""
-    if isinstance(made, Handle) or not made.buffers:
+    if isinstance(made, UncopiedValue) or not made.buffers:
         return as_blob(made.kept(), put)
     from . import parts  # loads numpy, which is slow
 
     names = parts.write(made.data, made.buffers, made.layouts, put)
     # A value has the hash of its whole pickle however it is stored, so cached results of earlier releases are found.
     size, digest = values.measured(made.as_written())
-    return Kept(made.codec, size, digest, where="blob", parts=tuple(names))
+    return ValueRef(made.codec, size, digest, where="blob", parts=tuple(names))
 
 
-def as_blob(kept: Kept, put: WriteBlob) -> Kept:
+def as_blob(ref: ValueRef, put: WriteBlob) -> ValueRef:
     """Move the inline bytes of a value to the blob store."""
-    put(kept.inline or b"")
-    return kept._replace(inline=None, where="blob")
+    put(ref.inline or b"")
+    return ref._replace(inline=None, where="blob")
 
 
-def read(kept: Kept, fetch: ReadBlob) -> Any:
+def read(ref: ValueRef, fetch: ReadBlob) -> Any:
     """Return a stored value. Raises `SchemaError` if it is damaged, or cannot be read in this process."""
-    if kept.inline is not None and not kept.parts:
-        return values.decode(kept, kept.inline)
-    return fetched(kept, fetch).itself()
+    if ref.inline is not None and not ref.parts:
+        return values.decode(ref, ref.inline)
+    return fetched(ref, fetch).itself()
 
 
-def fetched(kept: Kept, fetch: ReadBlob) -> Original:
+def fetched(ref: ValueRef, fetch: ReadBlob) -> Original:
     """Return the checked bytes of a value in the blob store, in memory of their own."""
-    if not kept.parts:
-        return Original(kept.codec, _blob(kept.sha256, fetch))
+    if not ref.parts:
+        return Original(ref.codec, _blob(ref.sha256, fetch))
     from . import parts
 
-    if kept.inline is None:
-        data, buffers = parts.read(_blob(name, fetch) for name in kept.parts)
+    if ref.inline is None:
+        data, buffers = parts.read(_blob(name, fetch) for name in ref.parts)
     else:
-        data, buffers = parts.read(map(values.checked, kept.parts, _unpacked(kept.inline)))
-    return Original(kept.codec, data, tuple(buffers))
+        data, buffers = parts.read(map(values.checked, ref.parts, _unpacked(ref.inline)))
+    return Original(ref.codec, data, tuple(buffers))
 
 
-def carried(kept: Kept, fetch: ReadBlob) -> Kept:
+def carried(ref: ValueRef, fetch: ReadBlob) -> ValueRef:
     """Return a reference with all its bytes inline, for a reader without the blob store. Nothing is unpickled."""
-    if kept.inline is not None:
-        return kept
-    if not kept.parts:
-        return kept._replace(inline=fetch(kept.sha256))
-    blobs = map(fetch, kept.parts)
-    return kept._replace(inline=b"".join(part for blob in blobs for part in (len(blob).to_bytes(_LENGTH), blob)))
+    if ref.inline is not None:
+        return ref
+    if not ref.parts:
+        return ref._replace(inline=fetch(ref.sha256))
+    blobs = map(fetch, ref.parts)
+    return ref._replace(inline=b"".join(part for blob in blobs for part in (len(blob).to_bytes(_LENGTH), blob)))
 
 
 def _unpacked(inline: bytes) -> Iterator[bytes]:

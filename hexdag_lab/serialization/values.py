@@ -21,7 +21,7 @@ from pydantic_core import from_json
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import DirectedNumber
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Pickler, loads
 from hexdag_lab.support.open_figures import figures_closed
 
@@ -34,17 +34,17 @@ _JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 MAX_DEPTH, MAX_ITEMS = 20, 100_000  #: larger values are pickled without a check whether JSON preserves them
 
 
-def encode(value: Any) -> Kept:
+def encode(value: Any) -> ValueRef:
     """A value in encoded form, its bytes inline. Raises `SchemaError` if it cannot be written."""
     return kept(*written(value))
 
 
-def kept(codec: str, data: bytes) -> Kept:
-    """The `Kept` for encoded bytes, with the bytes inline."""
-    return Kept(codec, len(data), sha256(data).hexdigest(), data)
+def kept(codec: str, data: bytes) -> ValueRef:
+    """The `ValueRef` for encoded bytes, with the bytes inline."""
+    return ValueRef(codec, len(data), sha256(data).hexdigest(), data)
 
 
-def compress(value: Kept) -> Kept:
+def compress(value: ValueRef) -> ValueRef:
     """Return inline JSON in fewer bytes, and anything else as it is."""
     if value.codec != "json" or value.inline is None or not MIN_COMPRESSED <= value.size <= MAX_COMPRESSED:
         return value
@@ -86,9 +86,9 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bo
         ) from error
 
 
-def decode(kept: Kept, data: bytes) -> Any:
+def decode(ref: ValueRef, data: bytes) -> Any:
     """The value that was encoded. Raises `SchemaError` if the bytes are damaged, or cannot be read in this process."""
-    return loaded(kept.codec, checked(kept.sha256, data))
+    return loaded(ref.codec, checked(ref.sha256, data))
 
 
 def checked(digest: str, data: bytes) -> bytes:
@@ -98,9 +98,9 @@ def checked(digest: str, data: bytes) -> bytes:
     return data
 
 
-def in_pool(size: int) -> Kept:
-    """The `Kept` for a value that stays in a worker's memory."""
-    return Kept("pickle", size, "", None, where="pool")
+def in_pool(size: int) -> ValueRef:
+    """The `ValueRef` for a value that stays in a worker's memory."""
+    return ValueRef("pickle", size, "", None, where="pool")
 
 
 def rough_size(value: Any) -> int | None:

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.state import RunState
@@ -29,7 +29,7 @@ def differences(a: RunState, b: RunState) -> list[str]:
     found = []
     for name in RunState._fields:
         one, two = getattr(a, name), getattr(b, name)
-        if isinstance(one, MerkleMap | Overlay):
+        if isinstance(one, MerkleMap | LayeredMap):
             one, two = dict(one.items()), dict(two.items())
         if isinstance(one, dict):
             keys = sorted(key for key in one.keys() | two.keys() if one.get(key) != two.get(key))

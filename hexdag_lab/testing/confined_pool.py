@@ -19,9 +19,9 @@ from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import Measure, ScoreComparison
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
-from .simpool import Broken
+from .simpool import SimulationFailure
 
 ROWS = 10  #: of the sequence that an objective or a holdout gives
 BASELINE_SCORE = 0.5
@@ -62,9 +62,9 @@ class ConfinedPool:
     def submit(self, tasks: Iterable[Task]) -> None:
         for task in tasks:
             if task.fence in self.tasks:
-                raise Broken(f"attempt {task.fence} of {task.node} is submitted twice: its intent was lost")
+                raise SimulationFailure(f"attempt {task.fence} of {task.node} is submitted twice: its intent was lost")
             if any(given.kept is not None and given.kept.sha256 in self.discarded for given in task.inputs):
-                raise Broken(f"{task.node} takes a result that was deleted")
+                raise SimulationFailure(f"{task.node} takes a result that was deleted")
             self.tasks[task.fence] = task
             self._waiting.append(task.fence)
         self._start()
@@ -117,7 +117,7 @@ class ConfinedPool:
         result = self._keep(task)
         return ms.Succeeded(now, task.node, task.fence, seconds, result, measure=self._measure(task, result))
 
-    def _keep(self, task: Task) -> Kept:
+    def _keep(self, task: Task) -> ValueRef:
         inputs = sorted([given.up, given.kept.sha256] for given in task.inputs if given.up and given.kept is not None)
         note: dict[str, Any] = {"study": task.run, "node": task.node, "code": task.code, "inputs": inputs}
         note["params"] = dict(task.params)
@@ -126,7 +126,7 @@ class ConfinedPool:
         digest = sha256(data).hexdigest()
         self._world.notes[digest] = note
         self.discarded.discard(digest)
-        return Kept("pickle", len(data), digest, where="blob")
+        return ValueRef("pickle", len(data), digest, where="blob")
 
     def _is_unchanged(self, task: Task) -> bool:
         """Return whether a task has the baseline's code, on results of the run or of such tasks."""
@@ -136,7 +136,7 @@ class ConfinedPool:
         notes = (self._world.notes.get(given.kept.sha256, {}) for given in task.inputs if given.kept is not None)
         return all(note["unchanged"] for note in notes if note.get("study") == task.run)
 
-    def _measure(self, task: Task, result: Kept) -> Measure | None:
+    def _measure(self, task: Task, result: ValueRef) -> Measure | None:
         if task.confined is None or task.confined.metric is None:
             return None
         rows = ROWS - (not self._is_unchanged(task) and self._rng.random() < 0.05)

@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.proposals.other_results import rerun, rerun_stale, 
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.question import Ask
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides, Veto
@@ -195,7 +195,7 @@ def other_results(rng: Random, state: RunState) -> Changeset | None:
             case 1:
                 return rerun(state, rng.sample(sorted(state.nodes), min(len(state.nodes), rng.randrange(1, 3))))
             case 2:
-                value = Kept("json", 1, f"{rng.randrange(10**6):064x}", b"0")
+                value = ValueRef("json", 1, f"{rng.randrange(10**6):064x}", b"0")
                 return set_by_hand(state, rng.choice(sorted(state.nodes)), value, OWNER, "")
             case 3:
                 return rerun_stale(state)

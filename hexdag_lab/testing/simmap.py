@@ -17,7 +17,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.items import FailedItem, ItemReport
 from hexdag_lab.core.runs.shards import ItemLease, ShardPlan, ShardReport
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 SOURCE = "items"
 AT_ONCE = 3
@@ -45,7 +45,7 @@ def _as_map(spec: NodeSpec, count: int) -> NodeSpec:
 class SimMap:
     """One execution of a map, which does what `worker.maps` does. `keep` stores a note."""
 
-    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
+    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], ValueRef]) -> None:
         assert task.each is not None
         self._keep = keep
         self.shard: ShardReport | None = None
@@ -95,7 +95,7 @@ class SimMap:
 class SimShard(SimMap):
     """A shard, which runs all its items before it reports again."""
 
-    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
+    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], ValueRef]) -> None:
         super().__init__(task, notes, keep)
         assert task.each is not None
         assert task.each.shard is not None
@@ -139,7 +139,7 @@ def audit_items(events: Iterable[ev.AnyEvent], notes: BatchNotes) -> Iterator[st
                 if first.done != len(known):
                     yield f"{event.node} goes on with {first.done} finished items, and {len(known)} were journaled"
                 may_forget.discard(event.node)
-            case ev.ItemsReported(report=ItemReport(outcomes=Kept() as batch)):
+            case ev.ItemsReported(report=ItemReport(outcomes=ValueRef() as batch)):
                 new = set(notes[batch.sha256]["done"])
                 if twice := sorted(new & done[event.node]):
                     yield f"{event.node} has finished the items {twice} twice"

@@ -30,14 +30,14 @@ from hexdag_lab.core.runs.model_calls import CallReport, Grants, MapReport
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.run import Claim, Failure
 from hexdag_lab.core.runs.shards import ItemLease
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .simmap import SimMap, SimShard
 
 STEPS = 3  #: of a node with safe points
 
 
-class Broken(AssertionError):
+class SimulationFailure(AssertionError):
     """The simulation has found an error."""
 
 
@@ -109,18 +109,22 @@ class SimPool:
         elif version - 1 in self.versions:
             self.versions[version] = self.versions[version - 1].apply(change)
         else:
-            raise Broken(f"workers are told how v{version} differs from v{version - 1}, which they never saw")
+            raise SimulationFailure(
+                f"workers are told how v{version} differs from v{version - 1}, which they never saw"
+            )
 
     def submit(self, tasks: tuple[Task, ...]) -> None:
         for task in tasks:
             key = (task.node, task.fence)
             if key in self.home.sent:
-                raise Broken(f"attempt {task.fence} of {task.node} is submitted twice: its intent was lost")
+                raise SimulationFailure(f"attempt {task.fence} of {task.node} is submitted twice: its intent was lost")
             if task.version not in self.versions:
-                raise Broken(f"{task.node} is submitted for v{task.version}, which workers never saw")
+                raise SimulationFailure(f"{task.node} is submitted for v{task.version}, which workers never saw")
             for given in task.inputs:
                 if given.up and _in_pool(given) and (given.up, given.fence) not in self.attempts:
-                    raise Broken(f"{task.node} waits for {given.up}#{given.fence}, which the pool does not have")
+                    raise SimulationFailure(
+                        f"{task.node} waits for {given.up}#{given.fence}, which the pool does not have"
+                    )
             self.home.sent[key] = len(self.home.sent) + 1
             self.attempts[key] = Attempt(task, self.home.sent[key])
         for task in tasks:
@@ -293,7 +297,7 @@ class SimPool:
         else:
             self._finish(attempt, run, 1.0)
 
-    def _ask(self, attempt: Attempt, run: int, number: int, saved: Kept | None) -> None:
+    def _ask(self, attempt: Attempt, run: int, number: int, saved: ValueRef | None) -> None:
         """Report a safe point repeatedly, until there is an answer or the controller has crashed."""
         if attempt.state == "running" and attempt.run == run and attempt.passed < number:
             task, now = attempt.task, self.home.now
@@ -353,15 +357,15 @@ class SimPool:
         spec = self._spec(task)
         return {"steady": spec.code.digest[0] % 2} if spec.cache else {}
 
-    def _keep(self, note: dict[str, Any], where: str) -> Kept:
+    def _keep(self, note: dict[str, Any], where: str) -> ValueRef:
         data = json.dumps(note, sort_keys=True).encode()
         sha = sha256(data).hexdigest()
         self.home.notes[sha] = note
-        return Kept("json", len(data), sha, data if where == "inline" else None, "", where)
+        return ValueRef("json", len(data), sha, data if where == "inline" else None, "", where)
 
-    def _keep_later(self, attempt: Attempt, kept: Kept) -> None:
+    def _keep_later(self, attempt: Attempt, ref: ValueRef) -> None:
         if not self.closed and attempt.state == "done":
-            blob = kept._replace(where="blob")
+            blob = ref._replace(where="blob")
             self.home.post(ms.ResultKept(self.home.now, attempt.task.node, attempt.task.fence, blob))
 
     # -- workers
@@ -448,3 +452,6 @@ class SimLeases:
             return []
         self._told[key] = holder
         return [ms.LeaseBusy(now, node, seq, holder)]
+
+
+Broken = SimulationFailure  # its name until 0.8

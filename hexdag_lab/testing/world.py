@@ -37,7 +37,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Found, Made
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policies.custom import named
 from hexdag_lab.core.votes.policy import Policy
 
@@ -49,7 +49,7 @@ from .desk.people import POLICY, TOOL_POLICIES, DeskPeople
 from .desk.pool import DeskPool, SimDesk
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
 from .simmap import audit_items, with_maps
-from .simpool import Broken, SimLeases, SimPool
+from .simpool import SimLeases, SimPool, SimulationFailure
 from .study_audit import StudyAudit
 
 Apply = Callable[[RunState, Any], tuple[RunState, list[Any], list[ef.Effect]]]
@@ -81,7 +81,7 @@ class _Batch:
         self.touched = {RUN: None}
 
 
-def _signed(value: Kept) -> Kept:
+def _signed(value: ValueRef) -> ValueRef:
     return value._replace(mac="signed")
 
 
@@ -185,7 +185,7 @@ class World:
                 self._next()
             self._check_end()
         except Exception as error:  # add the seed to any error
-            what = str(error) if isinstance(error, Broken) else f"{type(error).__name__}: {error}"
+            what = str(error) if isinstance(error, SimulationFailure) else f"{type(error).__name__}: {error}"
             raise WorldBroken(self.seed, [what], in_words(self.events)) from error
         seen, seconds = self.seen, self.now - START
         moves = (frozenset(seen.nodes), frozenset(seen.proposals), frozenset(seen.runs))
@@ -235,7 +235,7 @@ class World:
         self.now = max(self.now, at)
         self.seen.counts["actions"] += 1
         if self.seen.counts["actions"] > MAX_STEPS or self.now > MAX_SECONDS:
-            raise Broken("the run does not come to its end")
+            raise SimulationFailure("the run does not come to its end")
         action()
 
     # -- the controller
@@ -288,12 +288,12 @@ class World:
             self.seen.counts.update(event.kind for event in made)
         answers = [effect.value for effect in asked if isinstance(effect, ef.Reply)]
         if len(answers) != isinstance(message, (*ms.COMMANDS, ms.ArchiveCases)):
-            raise Broken(f"{type(message).__name__} got {len(answers)} answers")
+            raise SimulationFailure(f"{type(message).__name__} got {len(answers)} answers")
         if after is not state and (wrong := violations(after)):
-            raise Broken("; ".join(wrong))
+            raise SimulationFailure("; ".join(wrong))
         is_late_outcome = all(isinstance(event, StepEnded) for event in made)
         if state.resting and not is_late_outcome and not isinstance(message, _WAKING):
-            raise Broken(f"the run rested, and nobody asked for anything, yet there is {made[0].kind}")
+            raise SimulationFailure(f"the run rested, and nobody asked for anything, yet there is {made[0].kind}")
         batch.states[run], batch.touched[run] = after, None
         batch.replies += [(command, answer) for answer in answers]
         batch.events += [(run, event) for event in made]
@@ -360,7 +360,7 @@ class World:
             case ef.Forget():
                 pass
             case _:
-                raise Broken(f"a study asks for {type(effect).__name__}")
+                raise SimulationFailure(f"a study asks for {type(effect).__name__}")
 
     def _write_index(self, effects: list[ef.Effect]) -> None:
         """Add the results that were just committed to the cache."""
@@ -396,7 +396,7 @@ class World:
         self.inbox = [item for item in self.inbox if self.rng.random() < 0.5]
         states = {run: replayed(map(loads, journal)) for run, journal in self.journals.items()}
         if wrong := [text for run in self.states for text in differences(states[run], self.states[run])]:
-            raise Broken("the journal gives another state: " + "; ".join(wrong))
+            raise SimulationFailure("the journal gives another state: " + "; ".join(wrong))
         self.states, state = states, states[RUN]
         self.pool, self.leases = self._new_pool(), SimLeases(self.more)
         self.actors.crashed()
@@ -446,9 +446,9 @@ class World:
     def _check_end(self) -> None:
         state = self.state
         if not state.resting:
-            raise Broken(f"nothing happens any more, and the run is {state.status}")
+            raise SimulationFailure(f"nothing happens any more, and the run is {state.status}")
         if left := self.pool.leftovers():
-            raise Broken(f"the run is over, and these wait in the pool: {', '.join(left)}")
+            raise SimulationFailure(f"the run is over, and these wait in the pool: {', '.join(left)}")
         wrong = [*differences(replayed(map(loads, self.journal)), state), *audit(self.events, self.notes, self.sent)]
         wrong += audit_items(self.events, self.notes)
         for run, pool in self.confined.items():
@@ -456,4 +456,4 @@ class World:
             wrong += differences(replayed(events), self.states[run])
             wrong += StudyAudit(state, self.states[run], pool, self.notes).errors(events, self.events)
         if wrong:
-            raise Broken("; ".join(wrong))
+            raise SimulationFailure("; ".join(wrong))

@@ -1,4 +1,4 @@
-"""The base of all Panel components: it connects each rendering of a component to a `Bench` of its own.
+"""The base of all Panel components: it connects each rendering of a component to an `OpenScreen` of its own.
 
 This module must stay next to static/, because Panel serves only bundles below a component's own folder.
 """
@@ -24,7 +24,7 @@ from panel.models.esm import DataEvent, ESMEvent
 
 from .model.messages import GoMessage, ToPage, ToServer
 from .render.module import STATIC
-from .session.updates import Bench, Gone
+from .session.updates import OpenScreen, PageClosed
 from .session.workbench import SendToPage
 
 PATIENCE = 5.0  #: seconds between two checks whether the page of an unsent message is still open
@@ -39,7 +39,7 @@ class _Rendering:
     root: str
     document: Document
     send: SendToPage
-    bench: Bench | None = None
+    bench: OpenScreen | None = None
 
 
 class Component(JSComponent):
@@ -55,12 +55,12 @@ class Component(JSComponent):
         if not {"width", "sizing_mode", "width_policy"} & params.keys() and pn.config.sizing_mode is None:
             params["sizing_mode"] = "stretch_width"
         self._renderings: dict[str, _Rendering] = {}  # by the id of the Bokeh model
-        self._in_cells: list[Bench] = []
+        self._in_cells: list[OpenScreen] = []
         super().__init__(**params)
         if self._selection:
             self.param.watch(self._selected, list(self._selection))
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         """Create the server's side for one viewer: a visitor of Panel's current session, or a notebook's owner."""
         raise NotImplementedError
 
@@ -82,7 +82,7 @@ class Component(JSComponent):
                 if bench is not None:
                     bench.receive(asked)
 
-    def _heard(self, bench: Bench, message: ToServer) -> None:
+    def _heard(self, bench: OpenScreen, message: ToServer) -> None:
         bench.receive(message)
         if message["t"] == "hello" and (asked := self._asked()) is not None:
             bench.receive(asked)
@@ -157,11 +157,11 @@ def on_loop(document: Any, work: Callable[[], None]) -> None:
     `add_next_tick_callback` would lose `work` now and then, when the loop is just sending other changes.
 
     Raises:
-        Gone: If the page is closed.
+        PageClosed: If the page is closed.
     """
     context = document.session_context
     if context is None or context.destroyed:  # its session ends a little later
-        raise Gone
+        raise PageClosed
 
     async def with_document(document: Any) -> None:
         with set_curdoc(document):
@@ -172,11 +172,11 @@ def on_loop(document: Any, work: Callable[[], None]) -> None:
         done = asyncio.run_coroutine_threadsafe(locked, context.server_context.application_context.io_loop.asyncio_loop)
     except RuntimeError as error:  # the server has ended
         locked.close()
-        raise Gone from error
+        raise PageClosed from error
     while not wait([done], PATIENCE).done and not context.destroyed:
         pass  # the loop may be busy, or the machine asleep
     if context.destroyed:
-        raise Gone
+        raise PageClosed
     done.result()
 
 

@@ -13,7 +13,7 @@ from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.views.component import Component
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.session.board import BoardSession
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import UserSession, study_named
 from hexdag_lab.views.session.workbench import SendToPage
 
@@ -48,7 +48,7 @@ class StudyBoard(Component):
         self._followed: str | None = None  # the best experiment, while it is selected only for being the best
         super().__init__(**params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         owner = self._lab.owner.id if self._owner_acts_in_cells else None
         user = UserSession(self._lab, self._voter.identity(served=served, owner=owner))
         return BoardSession(user, study_named(self._lab, self._study), send)

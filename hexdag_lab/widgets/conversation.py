@@ -12,7 +12,7 @@ from hexdag_lab.lab import Run
 from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.session.proposal_card import ConversationPart
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import UserSession
 from hexdag_lab.views.session.workbench import SendToPage
 
@@ -58,7 +58,7 @@ class Conversation(RunComponent):
         self._voter = WidgetVoter(by, logins)
         super().__init__(run, node=_name_or_reference(node), item=item, **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         identity = self._voter.identity(served=served, owner=self._lab.owner.id)
         return ConversationPart(UserSession(self._lab, identity), self._run(), send, warning="")
 

@@ -12,7 +12,7 @@ from hexdag_lab.lab import Lab, Run
 from hexdag_lab.views.component import Component
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.render.svg import run_svg
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
 from hexdag_lab.views.web.sign_in import has_logins, logged_in
@@ -63,7 +63,7 @@ class Approvals(Component):
         self._lab, self._voter = lab, WidgetVoter(by, logins)
         super().__init__(**params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         identity = self._voter.identity(served=served)
         return Workbench(self._lab, identity, send, PageAddress(page="Decide"), scope=DECIDING)
 
@@ -91,7 +91,7 @@ class RunPanel(RunComponent):
         self._voter = WidgetVoter(by, logins)
         super().__init__(run, **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         identity = self._voter.identity(served=served, owner=self._lab.owner.id)
         return Workbench(self._lab, identity, send, only=self._run())
 

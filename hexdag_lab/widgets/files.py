@@ -14,7 +14,7 @@ from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.lab import Lab
 from hexdag_lab.views.component import Component
 from hexdag_lab.views.session.file_history import CellWavesPart, HistoryPart
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.workbench import SendToPage
 
 from .deciding import WidgetVoter
@@ -61,7 +61,7 @@ class CellWaves(FileComponent):
 
     _constants: ClassVar = {"kind": "CellWaves"}
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return CellWavesPart(lambda: self._history, send, viewer="", is_alone=True, is_live=True)
 
 
@@ -92,7 +92,7 @@ class History(FileComponent):
         self._voter = WidgetVoter(by, logins)
         super().__init__(file, lab=lab, **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         identity = self._voter.identity(served=served)
         viewer = "" if identity is None else identity.agent
         return HistoryPart(lambda: self._history, send, viewer=viewer, is_alone=True, is_live=True)

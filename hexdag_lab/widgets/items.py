@@ -11,7 +11,7 @@ from hexdag_lab.agents import Agent
 from hexdag_lab.lab import Run
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.session.item_parts import ItemsPart
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import UserSession
 from hexdag_lab.views.session.workbench import SendToPage
 
@@ -64,7 +64,7 @@ class Items(RunComponent):
         self._voter = WidgetVoter(by, logins)
         super().__init__(run, node=_name_or_reference(node), **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         identity = self._voter.identity(served=served, owner=self._lab.owner.id)
         return ItemsPart(UserSession(self._lab, identity), self._run(), send)
 

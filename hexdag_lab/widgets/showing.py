@@ -11,7 +11,7 @@ from hexdag_lab.lab import Run
 from hexdag_lab.views.model.messages import GoMessage
 from hexdag_lab.views.render.svg import run_svg
 from hexdag_lab.views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.workbench import SendToPage
 
 from .base import RunComponent
@@ -50,7 +50,7 @@ class Waves(NodeComponent):
     _constants: ClassVar = {"kind": "Waves"}
     _selection = ("selected",)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return WavesPart(self._lab, self._run(), send)
 
     def _saved(self) -> str:
@@ -74,7 +74,7 @@ class NodeResult(NodeComponent):
     def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
         super().__init__(run, node=_name_or_reference(node), **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return NodeResultPart(self._lab, self._run(), send)
 
 
@@ -98,7 +98,7 @@ class Calls(RunComponent):
     def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
         super().__init__(run, node=_name_or_reference(node), **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return CallsPart(self._lab, self._run(), send)
 
     def _asked(self) -> GoMessage:
@@ -131,7 +131,7 @@ class VersionDiff(RunComponent):
     def __init__(self, run: Run, old: Any = None, new: Any = None, **params: Any) -> None:
         super().__init__(run, old=old, new=new, **params)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return DiffPart(self._lab, self._run(), send)
 
     def _asked(self) -> GoMessage:

@@ -11,14 +11,14 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import and_more
 from hexdag_lab.core.dag.code.signature.models import is_model
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.pickling.ship import Loaded, parameters_of
+from hexdag_lab.pickling.ship import LoadedCode, parameters_of
 
 MAX_FAULTS = 5  #: fields that an error names
 _SHORT = Repr()
 _SHORT.maxstring = _SHORT.maxother = 60
 
 
-def validated_input(loaded: Loaded, task: Task, arguments: dict[str, Any]) -> dict[str, Any]:
+def validated_input(loaded: LoadedCode, task: Task, arguments: dict[str, Any]) -> dict[str, Any]:
     """Arguments by name, validated by the node's `in_model`: a single argument itself, several as a dict."""
     arguments = named_arguments(loaded, task, arguments)
     model = loaded.in_model
@@ -32,7 +32,7 @@ def validated_input(loaded: Loaded, task: Task, arguments: dict[str, Any]) -> di
     return {**arguments, **{name: getattr(valid, name) for name in made}}
 
 
-def named_arguments(loaded: Loaded, task: Task, arguments: dict[str, Any]) -> dict[str, Any]:
+def named_arguments(loaded: LoadedCode, task: Task, arguments: dict[str, Any]) -> dict[str, Any]:
     """Arguments by name. The items of `**kw` become arguments of their own."""
     arguments, collector = dict(arguments), task.collector
     if collector and not _is_parameter(loaded, collector):
@@ -53,7 +53,7 @@ def call_callback(fn: Callable[..., Any], node: Callable[..., Any], arguments: M
     return fn(*first, **{name: available[name] for name in named if name in available})
 
 
-def call_condition_of_map(loaded: Loaded, node: str, arguments: Mapping[str, Any]) -> Any:
+def call_condition_of_map(loaded: LoadedCode, node: str, arguments: Mapping[str, Any]) -> Any:
     """Call the `when` of a map, which decides for all items at once."""
     assert loaded.when is not None
     for name, param in parameters_of(loaded.when).items():
@@ -64,7 +64,7 @@ def call_condition_of_map(loaded: Loaded, node: str, arguments: Mapping[str, Any
     return call_callback(loaded.when, loaded.fn, arguments)
 
 
-def sample_of(loaded: Loaded, task: Task, arguments: Mapping[str, Any]) -> dict[str, Any]:
+def sample_of(loaded: LoadedCode, task: Task, arguments: Mapping[str, Any]) -> dict[str, Any]:
     """The arguments with what the node's `sample` makes of them: a dict of new values, or that of its one parameter."""
     assert loaded.sample is not None
     made = call_callback(loaded.sample, loaded.fn, arguments)
@@ -83,7 +83,7 @@ def skip_reason(condition: Callable[..., Any]) -> str:
     return "its condition is false" if name == "<lambda>" else f"its condition {name}() is false"
 
 
-def validated_output(loaded: Loaded, task: Task, value: Any) -> Any:
+def validated_output(loaded: LoadedCode, task: Task, value: Any) -> Any:
     """A result, validated by the node's `out_model`."""
     return value if loaded.out_model is None else as_model(loaded.out_model, value, f"{task.node}: its result")
 
@@ -148,12 +148,12 @@ def _default(fn: Callable[..., Any], name: str) -> Any:
     return default
 
 
-def _is_parameter(loaded: Loaded, name: str) -> bool:
+def _is_parameter(loaded: LoadedCode, name: str) -> bool:
     """Whether `name` is an ordinary parameter, not `**name`."""
     found = loaded.parameters.get(name)
     return found is None or found.kind is not inspect.Parameter.VAR_KEYWORD
 
 
-def _takes(loaded: Loaded, name: str) -> bool:
+def _takes(loaded: LoadedCode, name: str) -> bool:
     found = loaded.parameters.get(name)
     return found is not None and found.kind not in (inspect.Parameter.VAR_KEYWORD, inspect.Parameter.VAR_POSITIONAL)

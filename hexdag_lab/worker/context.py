@@ -44,10 +44,10 @@ from .question_values import Asking
 from .reporter.attempt_calls import CallScope
 from .steps.earlier import EarlierCases, earlier_cases
 from .steps.receiving import checked_seconds, receive
+from .steps.scope import AttemptSuspended as AttemptSuspended
 from .steps.scope import StepScope, current_scope
-from .steps.scope import Suspend as Suspend
 
-Say = Callable[[Any], None]
+SendMessage = Callable[[Any], None]
 """Sends a message from a worker to the controller: a message of the core, or one of the records below."""
 
 
@@ -153,7 +153,7 @@ class RunContext:
     worker: str
     values: Mapping[str, Any]
     _restored: Any
-    _say: Say
+    _send: SendMessage
     _dag: Callable[[str, int], Dag]
     _save: Callable[[Any, Bookmark | None], None]
     _scope: StepScope = field(repr=False)
@@ -302,7 +302,7 @@ class RunContext:
                 priority = max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
             message = Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node)
-            self._say(replace(message, portable=portable_digest(as_made)))
+            self._send(replace(message, portable=portable_digest(as_made)))
         return Proposed(id_, decided)
 
     def _own_definitions(self) -> tuple[Definition, ...]:
@@ -317,7 +317,7 @@ class RunContext:
             if change.new is not None and change.new.fn is not None:
                 data = pack(change.new)
                 digest = sha256(data).hexdigest()
-                self._say(CodeBlob(digest, data))
+                self._send(CodeBlob(digest, data))
                 source = None if is_text(change.new) else with_tools(source_of_node(change.new), change.new)
                 change = NodeChange(change.old, change.new.shipped(digest, source))
             nodes[name] = change
@@ -342,7 +342,7 @@ class RunContext:
         self._refuse_in_study("wait for a proposal")
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
-            raise Suspend(id_)
+            raise AttemptSuspended(id_)
         return str(decided)
 
     def question(
@@ -433,7 +433,7 @@ class RunContext:
             self._refuse_in_item("question", "a trial waits for nobody")
             earlier = None if ask.why else self._earlier.question(ask, id_, resumed=self.goes_on)
             if earlier is None:
-                raise Suspend(id_, ask)
+                raise AttemptSuspended(id_, ask)
             found = earlier
         if scope.outer is None:
             self._earlier.answered.add(found.number)
@@ -530,7 +530,7 @@ class RunContext:
         scope = current_recorder()
         if isinstance(scope, CallScope) and scope.has_priced_calls and not call.reservation:
             call = replace(call, cost=Fraction(0), price=None, requests=0)  # the lab has seen it, and charged it
-        self._say(Called(time.time(), self.task.proposer, call))
+        self._send(Called(time.time(), self.task.proposer, call))
 
     def _refuse_in_item(self, method: str, fix: str) -> None:
         if self._item_failures is not None:
@@ -546,7 +546,7 @@ class RunContext:
 
     def _note(self, text: str, fraction: float | None = None, metric: tuple[Any, ...] = ()) -> None:
         now, task = time.time(), self.task
-        self._say(Note(now, task.node, task.fence, text, fraction, task.attempt, metric=metric))
+        self._send(Note(now, task.node, task.fence, text, fraction, task.attempt, metric=metric))
 
 
 def _text(value: Any) -> str:
@@ -636,3 +636,7 @@ class EarlierCalls:
     def proposal_id(self, key: str | int) -> str:
         """The id of the node's proposal with this key or number."""
         return f"{self._task.run}/{self._task.node}-{key}"
+
+
+Say = SendMessage  # its name until 0.8
+Suspend = AttemptSuspended  # its name until 0.8

@@ -21,14 +21,14 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Bookmark
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Classes, made_of
-from hexdag_lab.pickling.ship import Loaded, load, parameters_of, traits_of
+from hexdag_lab.pickling.ship import LoadedCode, load, parameters_of, traits_of
 from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.case_offers import polled_cases
 from hexdag_lab.serialization.content_ids import ContentIds
-from hexdag_lab.serialization.original import Handle, Original
+from hexdag_lab.serialization.original import Original, UncopiedValue
 
 from .agent_node import Given
 from .calls import (
@@ -42,7 +42,7 @@ from .calls import (
     with_positional,
 )
 from .cell.capture import Cell, NoCell
-from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend
+from .context import UNCHANGED, AttemptSuspended, Note, RunContext, SendMessage, Skip
 from .failures import ExplainedFailure, failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
@@ -58,8 +58,8 @@ from .process.slots import SlotClaim, function_of
 from .process.stdout_capture import Output, printing
 from .process.timeout import RunningCall, call_with_timeout
 from .reporter.attempt_calls import AttemptCalls
-from .safepoint import Displaced, SafePoints, driven
-from .services import Services as Services
+from .safepoint import AttemptMoved, SafePoints, driven
+from .services import WorkerServices as WorkerServices
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
@@ -71,7 +71,7 @@ class AttemptOutcome(NamedTuple):
     """The result of an attempt in the pool: a value, or nothing."""
 
     ok: bool
-    original: Original | Handle | None = None
+    original: Original | UncopiedValue | None = None
 
     def read(self) -> Any:
         """A copy of the value."""
@@ -86,27 +86,27 @@ NOTHING = AttemptOutcome(False)
 
 
 def execute(
-    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, world: Services
+    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], send: SendMessage, world: WorkerServices
 ) -> AttemptOutcome:
     """Run one attempt. `upstream` has the outcomes of the inputs that were made in the pool."""
     if missing := {name for name, outcome in upstream.items() if not outcome.ok}:
-        _report_lost_inputs(task, missing, say)
+        _report_lost_inputs(task, missing, send)
         return NOTHING
     if task.effects and task.dry_run is not None:
-        say(ms.Started(time.time(), task.node, task.fence, world.worker))
-        say(ms.Skipped(time.time(), task.node, task.fence, 0.0, "it has effects=True, and this is a dry run"))
+        send(ms.Started(time.time(), task.node, task.fence, world.worker))
+        send(ms.Skipped(time.time(), task.node, task.fence, 0.0, "it has effects=True, and this is a dry run"))
         return NOTHING
     with guarding(task):
-        return _run_attempt(task, code, upstream, say, world)
+        return _run_attempt(task, code, upstream, send, world)
 
 
 def _run_attempt(
-    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, world: Services
+    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], send: SendMessage, world: WorkerServices
 ) -> AttemptOutcome:
-    cell = Cell(task, say) if task.in_notebook else NoCell()
+    cell = Cell(task, send) if task.in_notebook else NoCell()
     if world.threads is not None:
         world.threads.find_libraries()  # not the node's work
-    say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    send(ms.Started(time.time(), task.node, task.fence, world.worker))
     began, imports = time.perf_counter(), ImportClock(world.threads.apply_to_new if world.threads else lambda: None)
 
     def seconds() -> float:
@@ -114,21 +114,21 @@ def _run_attempt(
 
     def tell(output: Output) -> None:
         text, stream, left_out, passing = output
-        say(Note(time.time(), task.node, task.fence, text, None, task.attempt, stream, left_out, passing))
+        send(Note(time.time(), task.node, task.fence, text, None, task.attempt, stream, left_out, passing))
 
     try:
         # Only the loaded code tells whether its calls may be shown.
-        calls = None if world.answers is None else calls_of(task, say, world, is_private=True)
-        points = SafePoints(task, world.worker, say, world.answers)
+        calls = None if world.answers is None else calls_of(task, send, world, is_private=True)
+        points = SafePoints(task, world.worker, send, world.answers)
         try:
             with recording_loading(calls, world):
-                loaded = load_code(task, code, say, world)
+                loaded = load_code(task, code, send, world)
             began = time.perf_counter()  # the imports of a new worker are not the node's work
             sampled = task.sample and loaded.sample is not None
             with printing(tell, cell.copy) as printed, cell.recording(printed):
                 with (
                     imports,
-                    Watch(task, say, own_process=world.threads is not None) as watch,
+                    Watch(task, send, own_process=world.threads is not None) as watch,
                     recording_loading(calls, world),
                 ):
                     loaded, params, classes = prepare_code(loaded, task, world)
@@ -151,17 +151,26 @@ def _run_attempt(
                         points.reach(_saved(state, world), _with_metrics(bookmark, metrics, world))
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
-                scope = _node_scope(task, say, world, loaded, classes, upstream, calls)
+                scope = _node_scope(task, send, world, loaded, classes, upstream, calls)
                 ctx = RunContext(
-                    task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save, scope,
-                    asked=asked, returns=loaded.out_model, metrics=metrics,
-                )  # fmt: skip
+                    task,
+                    world.worker,
+                    arguments,
+                    restored,
+                    printed.before(send),
+                    partial(world.dag, task),
+                    save,
+                    scope,
+                    asked=asked,
+                    returns=loaded.out_model,
+                    metrics=metrics,
+                )
                 with imports, watch, recording_steps(scope, world):
                     if task.each is None:
                         with _explaining_stand_ins(scope, arguments):
                             value = _called(loaded, task, arguments, ctx, world, watch)
                     else:
-                        value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, say)
+                        value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, send)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
                 cases = polled_cases(value, world.keep, task.group) if task.is_source and task.is_in_run else ()
@@ -169,11 +178,11 @@ def _run_attempt(
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)
         except Skip as skip:
-            say(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
+            send(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
             return NOTHING
-        except Suspend as suspend:
+        except AttemptSuspended as suspend:
             suspended = ms.Suspended(time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved)
-            say(
+            send(
                 replace(
                     suspended,
                     asks=suspend.asks,
@@ -194,37 +203,38 @@ def _run_attempt(
             used_dry_run=scope.attempt.has_used_dry_run,
             cases=cases,
         )
-        outcome = _finished(task, made.apart(), succeeded, say, world)
-        showing.follow(task.node, say)
+        outcome = _finished(task, made.apart(), succeeded, send, world)
+        showing.follow(task.node, send)
         return outcome
     except BaseException as error:  # the user's code may raise anything
         if _is_withdrawn(error, world):
-            say(ms.Lost(time.time(), task.node, task.fence, "it was withdrawn"))
+            send(ms.Lost(time.time(), task.node, task.fence, "it was withdrawn"))
             return NOTHING
-        if isinstance(error, Displaced):  # the node runs on another worker now, so reports of this attempt do not count
+        # the node runs on another worker now, so reports of this attempt do not count
+        if isinstance(error, AttemptMoved):
             return NOTHING
         failure = replace(failure_of(error), output=cell.kept(world.keep))
-        say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
+        send(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
         return NOTHING
 
 
-def _report_lost_inputs(task: Task, missing: set[str], say: Say) -> None:
+def _report_lost_inputs(task: Task, missing: set[str], send: SendMessage) -> None:
     """The lab takes back what is chained to a failed attempt, but not what was submitted with its earlier result."""
     if any(given.up in missing and given.kept is not None for given in task.inputs):
-        say(ms.Lost(time.time(), task.node, task.fence, "an input was lost, and the pool could not make it again"))
+        send(ms.Lost(time.time(), task.node, task.fence, "an input was lost, and the pool could not make it again"))
 
 
-def _is_withdrawn(error: BaseException, world: Services) -> bool:
+def _is_withdrawn(error: BaseException, world: WorkerServices) -> bool:
     """Whether an error is only the way in which the pool has stopped the attempt."""
     if world.withdrawal is None or not world.withdrawal.is_requested:
         return False
-    return world.withdrawal.has_interrupted or isinstance(error, Displaced)
+    return world.withdrawal.has_interrupted or isinstance(error, AttemptMoved)
 
 
 # -- inputs
 
 
-def load_code(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
+def load_code(task: Task, code: bytes, send: SendMessage, world: WorkerServices) -> LoadedCode:
     """The code of an attempt, after its `setup=`. The log lists the statements that build its globals."""
 
     def supervise(setup: Callable[[], None]) -> None:
@@ -234,11 +244,11 @@ def load_code(task: Task, code: bytes, say: Say, world: Services) -> Loaded:
 
     traits = traits_of(code)
     for statement in () if traits is None else traits.rebuilt:
-        say(Note(time.time(), task.node, task.fence, f"built again on the worker: {statement}", attempt=task.attempt))
-    return with_own_agents(load(code, task.code.partition(".")[0], supervise), code, task, say)
+        send(Note(time.time(), task.node, task.fence, f"built again on the worker: {statement}", attempt=task.attempt))
+    return with_own_agents(load(code, task.code.partition(".")[0], supervise), code, task, send)
 
 
-def prepare_code(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict[str, Any], Classes]:
+def prepare_code(loaded: LoadedCode, task: Task, world: WorkerServices) -> tuple[LoadedCode, dict[str, Any], Classes]:
     """The code to call, a copy of its parameters, and the classes that its inputs get.
 
     A text is run first, because only then its classes exist."""
@@ -256,7 +266,7 @@ def prepare_code(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, d
 
 
 def read_arguments(
-    task: Task, params: Mapping[str, Any], upstream: Mapping[str, AttemptOutcome], world: Services
+    task: Task, params: Mapping[str, Any], upstream: Mapping[str, AttemptOutcome], world: WorkerServices
 ) -> dict[str, Any]:
     arguments = dict(params)
     many: dict[str, Any] = {}
@@ -273,7 +283,7 @@ def read_arguments(
     return arguments
 
 
-def _value(wanted: Input, upstream: Mapping[str, AttemptOutcome], world: Services) -> Any:
+def _value(wanted: Input, upstream: Mapping[str, AttemptOutcome], world: WorkerServices) -> Any:
     what = f"the result of {wanted.up}" if wanted.up else f"the input {wanted.param!r}"
     if wanted.up in upstream:
         return _named_errors(what, upstream[wanted.up].read)
@@ -291,22 +301,22 @@ def _named_errors(what: str, reading: Callable[[], Any]) -> Any:
         raise SchemaError(f"cannot read {what}: {error}") from error
 
 
-def _read(kept: Kept, world: Services) -> Any:
+def _read(ref: ValueRef, world: WorkerServices) -> Any:
     """A private copy of a stored value."""
-    if world.recent is None or kept.inline is not None:
-        return stored.read(kept, world.fetch)
-    if (known := world.recent.get(kept)) is not None:
+    if world.recent is None or ref.inline is not None:
+        return stored.read(ref, world.fetch)
+    if (known := world.recent.get(ref)) is not None:
         return known.copy()
-    found = stored.fetched(kept, world.fetch)
-    return found.copy() if world.recent.add(kept, found) else found.itself()
+    found = stored.fetched(ref, world.fetch)
+    return found.copy() if world.recent.add(ref, found) else found.itself()
 
 
-def _restored(task: Task, world: Services) -> Any:
+def _restored(task: Task, world: WorkerServices) -> Any:
     saved = task.saved
     return saved and _named_errors("the state of checkpoint()", lambda: stored.read(saved, world.fetch))
 
 
-def _earlier_metrics(task: Task, world: Services) -> Metrics:
+def _earlier_metrics(task: Task, world: WorkerServices) -> Metrics:
     """The metrics of an attempt, which can continue those of the last checkpoint."""
     kept = None if task.bookmark is None else task.bookmark.metrics
     if kept is not None and kept.codec == "json":
@@ -316,7 +326,7 @@ def _earlier_metrics(task: Task, world: Services) -> Metrics:
 
 
 def _input_ids(
-    task: Task, loaded: Loaded, classes: Classes, upstream: Mapping[str, AttemptOutcome], world: Services
+    task: Task, loaded: LoadedCode, classes: Classes, upstream: Mapping[str, AttemptOutcome], world: WorkerServices
 ) -> InputIds:
     """Identify the inputs by new copies, because the node may have changed its own. Each item adds its value."""
     own = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
@@ -334,15 +344,15 @@ def _input_ids(
 
 def _node_scope(
     task: Task,
-    say: Say,
-    world: Services,
-    loaded: Loaded,
+    send: SendMessage,
+    world: WorkerServices,
+    loaded: LoadedCode,
     classes: Classes,
     upstream: Mapping[str, AttemptOutcome],
     calls: AttemptCalls | None,
 ) -> StepScope:
     def log(text: str) -> None:
-        say(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
+        send(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
 
     is_private = loaded.preview is False
     if calls is not None:
@@ -350,7 +360,7 @@ def _node_scope(
     read_ids = partial(_input_ids, task, loaded, classes, upstream, world)
     attempt = AttemptSteps(task, calls, world.withdrawal, classes, read_ids, log, is_private, task.is_exclusive)
     if task.confined is None:
-        attempt.notify = say
+        attempt.notify = send
     return StepScope(attempt, world.broker if calls is None else calls.scope)
 
 
@@ -365,7 +375,7 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
 
 
 def _called(
-    loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services, watch: Watch
+    loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, world: WorkerServices, watch: Watch
 ) -> Any:
     if task.failure is not None:
         return _rescued(loaded, task, arguments, ctx, world)
@@ -383,14 +393,14 @@ def _called(
 
 
 def _mapped(
-    loaded: Loaded,
+    loaded: LoadedCode,
     arguments: dict[str, Any],
     earlier: Mapping[str, ItemOutcome],
     ctx: RunContext,
     points: SafePoints,
-    world: Services,
+    world: WorkerServices,
     watch: Watch,
-    say: Say,
+    send: SendMessage,
 ) -> Any:
     """The results of a map's items. `earlier` has the outcomes that other attempts have left."""
     watch.expect(loaded.fn, arguments)
@@ -402,14 +412,14 @@ def _mapped(
             if not running.result(call_condition_of_map(loaded, ctx.task.node, named)):
                 raise Skip(skip_reason(loaded.when))
         kind = ShardAttempt if ctx.task.is_shard else MapAttempt
-        attempt = kind(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world, say=say)
+        attempt = kind(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world, say=send)
         running.result(attempt.run(), of_map=True)
         return attempt.result()
 
     return call_in_time(ctx.task, call, world, ctx.log)
 
 
-def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services) -> Any:
+def _rescued(loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, world: WorkerServices) -> Any:
     """The result of `on_error`. The inputs are not validated, because they may be the reason of the failure."""
     on_error = loaded.on_error
     if on_error is None:
@@ -424,7 +434,7 @@ def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunCont
 
 
 def call_in_time(
-    task: Task, call: Callable[[RunningCall], Any], world: Services, log: Callable[[str], None] = lambda _: None
+    task: Task, call: Callable[[RunningCall], Any], world: WorkerServices, log: Callable[[str], None] = lambda _: None
 ) -> Any:
     run, imports = copy_context().run, clock.get()
     running = RunningCall(Awaiting(world.seat or SlotClaim(function_of(task)), task.label or task.node, log))
@@ -450,17 +460,21 @@ def call_in_time(
 # -- results
 
 
-def _original(value: Any, world: Services) -> Original | Handle:
+def _original(value: Any, world: WorkerServices) -> Original | UncopiedValue:
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
         raise SchemaError("the node returned a generator, which cannot be stored; return a list")
     return world.hold(value)
 
 
 def _finished(
-    task: Task, made: Original | Handle, succeeded: Callable[..., ms.Succeeded], say: Say, world: Services
+    task: Task,
+    made: Original | UncopiedValue,
+    succeeded: Callable[..., ms.Succeeded],
+    send: SendMessage,
+    world: WorkerServices,
 ) -> AttemptOutcome:
-    def report(result: Kept) -> None:
-        say(succeeded(time.time(), task.node, task.fence, result=result, worker=world.worker))
+    def report(result: ValueRef) -> None:
+        send(succeeded(time.time(), task.node, task.fence, result=result, worker=world.worker))
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)
@@ -473,18 +487,18 @@ def _finished(
     else:
         report(values.in_pool(made.size))
         if task.durable is None and world.keep is not None:
-            world.later(lambda: _keep_later(task, made, say, world))
+            world.later(lambda: _keep_later(task, made, send, world))
     return AttemptOutcome(True, made)
 
 
-def _keep_later(task: Task, made: Original | Handle, say: Say, world: Services) -> None:
+def _keep_later(task: Task, made: Original | UncopiedValue, send: SendMessage, world: WorkerServices) -> None:
     try:
-        say(ms.ResultKept(time.time(), task.node, task.fence, _written(made, world)))
+        send(ms.ResultKept(time.time(), task.node, task.fence, _written(made, world)))
     except Exception as error:  # the result stays in the pool, marked as not saved
-        say(Note(time.time(), task.node, task.fence, f"could not save its result: {error}"))
+        send(Note(time.time(), task.node, task.fence, f"could not save its result: {error}"))
 
 
-def _written(made: Original | Handle, world: Services) -> Kept:
+def _written(made: Original | UncopiedValue, world: WorkerServices) -> ValueRef:
     """Write a result to the blob store, and return a reference to it."""
     if world.keep is None:
         raise SchemaError(
@@ -496,7 +510,7 @@ def _written(made: Original | Handle, world: Services) -> Kept:
     return kept
 
 
-def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: Services) -> Bookmark | None:
+def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: WorkerServices) -> Bookmark | None:
     """The bookmark of a checkpoint, with the metrics so far."""
     if not metrics.last:
         return bookmark
@@ -506,7 +520,10 @@ def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: Services) 
     return replace(bookmark or Bookmark(), metrics=kept)
 
 
-def _saved(state: Any, world: Services) -> Kept:
+def _saved(state: Any, world: WorkerServices) -> ValueRef:
     """The saved state of a node; a large one goes to the blob store."""
     saved = values.encode(state)
     return stored.as_blob(saved, world.keep) if saved.size > values.INLINE and world.keep is not None else saved
+
+
+Services = WorkerServices  # its name until 0.8

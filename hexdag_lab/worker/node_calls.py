@@ -13,24 +13,24 @@ from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
 from hexdag_lab.core.runs.surroundings import RunNotice
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.recorder import recording
 
-from .context import CodeBlob, Note, Say, Suspend
+from .context import AttemptSuspended, CodeBlob, Note, SendMessage
 from .process.jobs import follow_jobs
 from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
 from .reporter.attempt_calls import AttemptCalls, LabLink
-from .services import Services
+from .services import WorkerServices
 from .steps.own_timeouts import outlasting_timeouts
 from .steps.scope import AttemptSteps, StepScope
 from .steps.waiting import wait_in_place
 
 
 class _Link:
-    def __init__(self, task: Task, say: Say, world: Services) -> None:
-        self._task, self._say, self._world = task, say, world
+    def __init__(self, task: Task, send: SendMessage, world: WorkerServices) -> None:
+        self._task, self._send, self._world = task, send, world
         self._numbers = count()
 
     def report(self, report: CallReport) -> Grants | None:
@@ -47,40 +47,40 @@ class _Link:
         ask_directly = self._world.ask_directly if number and not report.steps.is_idle else None
         if ask_directly is not None and (reply := ask_directly(task.run, message())) is not None:
             return reply
-        grants = answers.ask(task.id, number, lambda: self._say(message()), Grants)
+        grants = answers.ask(task.id, number, lambda: self._send(message()), Grants)
         return grants if isinstance(grants, Grants) else None
 
-    def store(self, data: bytes) -> Kept:
+    def store(self, data: bytes) -> ValueRef:
         if self._world.keep is not None:
-            return Kept("json", len(data), self._world.keep(data), where="blob")
+            return ValueRef("json", len(data), self._world.keep(data), where="blob")
         blob = CodeBlob(sha256(data).hexdigest(), data)  # the lab stores it before it reads the next report
-        self._say(blob)
-        return Kept("json", len(data), blob.sha256, where="blob")
+        self._send(blob)
+        return ValueRef("json", len(data), blob.sha256, where="blob")
 
-    def fetch(self, batch: Kept) -> bytes:
+    def fetch(self, batch: ValueRef) -> bytes:
         return self._world.fetch(batch.sha256)
 
     def complain(self, text: str) -> None:
-        self._say(Note(time.time(), self._task.node, self._task.fence, text, attempt=self._task.attempt))
+        self._send(Note(time.time(), self._task.node, self._task.fence, text, attempt=self._task.attempt))
 
     def show(self, call: str, text: str) -> None:
         task = self._task
         if task.confined is None:
-            self._say(Note(time.time(), task.node, task.fence, safe(text), attempt=task.attempt, call=call))
+            self._send(Note(time.time(), task.node, task.fence, safe(text), attempt=task.attempt, call=call))
 
     def warn_of_price(self, model: str) -> None:
         if self._task.confined is None:  # the terms of a study say it
             text = f"the price of {model} is unknown, so the budget does not limit its calls"
             fix = f"set dollars for a million tokens, in and out, with {advise_price(model)}"
-            self._say(RunNotice(f"price of {model}", safe(f"{text}; {fix}")))
+            self._send(RunNotice(f"price of {model}", safe(f"{text}; {fix}")))
 
     def warn_of_uncounted(self, endpoint: str) -> None:
-        self._say(RunNotice(f"uncounted {endpoint}", safe(explain_uncounted(endpoint))))
+        self._send(RunNotice(f"uncounted {endpoint}", safe(explain_uncounted(endpoint))))
 
 
-def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False) -> AttemptCalls:
+def calls_of(task: Task, send: SendMessage, world: WorkerServices, *, is_private: bool = False) -> AttemptCalls:
     """Return the calls of an attempt whose lab answers."""
-    link = _Link(task, say, world)
+    link = _Link(task, send, world)
     functions = LabLink(
         link.report,
         link.store,
@@ -124,7 +124,7 @@ def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, seat: Slot
 
 
 @contextmanager
-def recording_loading(calls: AttemptCalls | None, world: Services) -> Iterator[None]:
+def recording_loading(calls: AttemptCalls | None, world: WorkerServices) -> Iterator[None]:
     """Record the calls that loading code makes, as a module does that builds an index.
 
     They are no steps of the node, because a worker that has the code already does not repeat them."""
@@ -142,11 +142,11 @@ def recording_loading(calls: AttemptCalls | None, world: Services) -> Iterator[N
         calls.flush()
         calls.may_wait = may_wait
         if scope.refusal:
-            raise Suspend("", lacks_money=scope.refusal)
+            raise AttemptSuspended("", lacks_money=scope.refusal)
 
 
 @contextmanager
-def recording_steps(scope: StepScope, world: Services) -> Iterator[None]:
+def recording_steps(scope: StepScope, world: WorkerServices) -> Iterator[None]:
     """Record the steps of a node. If one has ended the attempt, so does this block, whatever its code makes of that."""
     attempt, calls = scope.attempt, scope.attempt.calls
     if calls is not None and world.answers is not None:

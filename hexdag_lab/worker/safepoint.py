@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.attempt import AttemptId, Task
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.core.runs.run import Bookmark
 from hexdag_lab.core.runs.steps import Wake
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is reported again
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable
@@ -31,7 +31,7 @@ LeaderAnswer = bool | Grants | Wake
 """The content of an answer: see `Answer`."""
 
 
-class Displaced(BaseException):
+class AttemptMoved(BaseException):
     """Ends an attempt whose node was moved. A BaseException, so that `except Exception` does not catch it."""
 
 
@@ -90,8 +90,8 @@ class SafePoints:
         self._number = -1
         self.saved = task.saved  #: the latest state, as it was when it was saved
 
-    def reach(self, saved: Kept | None, bookmark: Bookmark | None = None) -> None:
-        """Save a state at the next safe point and wait for the answer; None: no new state. Raises `Displaced` and
+    def reach(self, saved: ValueRef | None, bookmark: Bookmark | None = None) -> None:
+        """Save a state at the next safe point and wait for the answer; None: no new state. Raises `AttemptMoved` and
         `HexdagError`."""
         self.saved = saved or self.saved
         task, number = self._task, self.take_number()
@@ -100,7 +100,7 @@ class SafePoints:
             self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker, bookmark))
 
         if self._answers is not None and not self._answers.ask(task.id, number, say):
-            raise Displaced
+            raise AttemptMoved
 
     def take_number(self) -> int:
         """Return the number of the next safe point."""
@@ -171,3 +171,6 @@ async def _exhaust_async(generator: AsyncGenerator[Any, Any], yielded: _Yielded)
         async for item in generator:
             yielded.add(item)
     return yielded.result
+
+
+Displaced = AttemptMoved  # its name until 0.8

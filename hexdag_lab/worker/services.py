@@ -1,4 +1,4 @@
-"""`Services`: what a process offers to its attempts."""
+"""`WorkerServices`: what a process offers to its attempts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from hexdag_lab.core.machine.messages import CallsReported
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.model_calls.recorder import Recorder
-from hexdag_lab.serialization.original import Handle, Original, original
+from hexdag_lab.serialization.original import Original, UncopiedValue, original
 from hexdag_lab.worker.results.recent import Recent
 
 from .process.slots import SlotClaim
@@ -21,7 +21,7 @@ from .reporter.attempt_calls import LabLink
 from .safepoint import Answers
 
 
-class Services(NamedTuple):
+class WorkerServices(NamedTuple):
     """The services of a process for its attempts.
 
     fetch    read a blob by its SHA-256;  keep  write a blob; None if this process cannot
@@ -44,7 +44,7 @@ class Services(NamedTuple):
     later: Callable[[Callable[[], None]], None]
     answers: Answers | None = None
     stray: Callable[[], str] = lambda: "it continues until it ends"
-    hold: Callable[[Any], Original | Handle] = original
+    hold: Callable[[Any], Original | UncopiedValue] = original
     recent: Recent | None = None
     threads: ThreadLimits | None = None
     helper: Helper = plain_thread
@@ -55,3 +55,6 @@ class Services(NamedTuple):
     has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`
+
+
+Services = WorkerServices  # its name until 0.8

@@ -18,16 +18,16 @@ from typing import Any, Literal
 
 from hexdag_lab.core.machine.messages import PreviewMade
 from hexdag_lab.core.runs.result_metrics import directions_of, numbers_by_name
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.scores.metrics import Metrics, numbers_to_json
 from hexdag_lab.serialization import values
-from hexdag_lab.serialization.original import Handle, Original
+from hexdag_lab.serialization.original import Original, UncopiedValue
 from hexdag_lab.serialization.preview import NONE, Preview, is_plain, placeholder, preview_by
 from hexdag_lab.support.open_figures import pyplot_state
 from hexdag_lab.support.stopped import Stopped
 
 from .cell.capture import Cell, Keep, NoCell
-from .context import Say
+from .context import SendMessage
 from .process.stacks import starved
 from .process.timeout import RunningCall
 
@@ -68,9 +68,9 @@ class Showing:
         self._numbers: dict[str, Any] | None = None  # None: screens show the result itself
         self._shown: Preview | None = None
         self._late: Background | None = None
-        self.preview: Kept | None = None  #: to report with the result
+        self.preview: ValueRef | None = None  #: to report with the result
 
-    def begin(self, value: Any, made: Original | Handle, option: PreviewOption, reported: Metrics) -> None:
+    def begin(self, value: Any, made: Original | UncopiedValue, option: PreviewOption, reported: Metrics) -> None:
         """Make the preview and the display, or leave them running if they are slow.
 
         Call `made.apart()` after this. A slow preview still refers to `value`, so the result then gets its own buffers.
@@ -96,7 +96,7 @@ class Showing:
         self.preview = self._stored()
 
     def _make(
-        self, value: Any, made: Original | Handle, option: PreviewOption, at_cell: bool, running: RunningCall
+        self, value: Any, made: Original | UncopiedValue, option: PreviewOption, at_cell: bool, running: RunningCall
     ) -> None:
         if option is False or self._numbers is None:
             self._shown = NONE
@@ -119,7 +119,7 @@ class Showing:
             self._cell.copy("stderr", f"the result is not shown: its repr takes more than {limit:g} s\n")
         call.stop()
 
-    def _stored(self) -> Kept | None:
+    def _stored(self) -> ValueRef | None:
         if self._numbers is None or self._shown is None:
             return None
         kept = values.encode(self._shown._asdict() | self._numbers)
@@ -128,24 +128,24 @@ class Showing:
         self._keep(kept.inline or b"")
         return kept._replace(inline=None, where="blob", metrics=_first_metrics(self._numbers))
 
-    def output(self) -> Kept | None:
+    def output(self) -> ValueRef | None:
         """Store the cell's output, to report it with the result."""
         return self._cell.kept(self._keep, final=self._late is None)
 
-    def follow(self, node: str, say: Say) -> None:
+    def follow(self, node: str, send: SendMessage) -> None:
         """Report a slow preview when it is ready. Call this after the result is reported."""
         if self._late is not None and self.preview is not None:
-            arguments = (self._late, self.preview.sha256, node, say)
+            arguments = (self._late, self.preview.sha256, node, send)
             threading.Thread(target=self._report, args=arguments, name="hexdag-preview", daemon=True).start()
 
-    def _report(self, call: Background, replaces: str, node: str, say: Say) -> None:
+    def _report(self, call: Background, replaces: str, node: str, send: SendMessage) -> None:
         self._finish(call)
         try:
             preview = self._stored()
         except Exception as error:  # the blob store has failed, and readers still wait for a report
             preview = values.encode(Preview("none", f"no preview: {error}")._asdict() | (self._numbers or {}))
         try:
-            say(PreviewMade(time.time(), node, replaces, preview, self._cell.kept(self._keep)))
+            send(PreviewMade(time.time(), node, replaces, preview, self._cell.kept(self._keep)))
         except Exception as error:  # as on a worker that shuts down
             _log.info("the preview of %s cannot be reported: %r", node, error)
 

@@ -26,7 +26,7 @@ from hexdag_lab.core.dag.code.proposed_text.parsing import ENTRY, TextParam
 from hexdag_lab.core.dag.code.source.definitions import Definition
 from hexdag_lab.core.dag.node import TEXT_PARAMS
 from hexdag_lab.pickling.pickler import Classes, mark_as_copy
-from hexdag_lab.pickling.ship import Loaded, load
+from hexdag_lab.pickling.ship import LoadedCode, load
 
 from .unnamed_code import compile_without_files
 
@@ -110,10 +110,10 @@ class SourceText:
         """The names that come with the stored code."""
         return self._names(self._replaced())
 
-    def _names(self, replaced: Loaded | None) -> dict[str, Any]:
+    def _names(self, replaced: LoadedCode | None) -> dict[str, Any]:
         return {**(_names_of(replaced) if replaced else {}), **getattr(self.scope, "__globals__", {})}
 
-    def _replaced(self) -> Loaded | None:
+    def _replaced(self) -> LoadedCode | None:
         try:
             return load(self.replaced, sha256(self.replaced).hexdigest()) if self.replaced else None
         except SchemaError:  # it may have been replaced because it cannot be loaded
@@ -124,7 +124,7 @@ class SourceText:
         return self.defined(source, digest, {}).fn(*args, **inputs)
 
 
-def _names_of(loaded: Loaded) -> dict[str, Any]:
+def _names_of(loaded: LoadedCode) -> dict[str, Any]:
     """The names of a stored function. A class of its module may also come with a default or a constant."""
     fn = inspect.unwrap(loaded.fn)
     home = getattr(fn, "__module__", None)

@@ -35,7 +35,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ENVELOPE, Estimate
 from hexdag_lab.core.runs.estimate import Draws, Pace, Usual, load, spread
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
@@ -73,7 +73,7 @@ def busy_run(dag: Dag) -> RunState:
         at, fence = at + 1, state.nodes[name].fence
         seconds = 1.0 + 0.1 * (done % 11)
         state = told(state, ms.Started(at, name, fence, "w"))
-        state = told(state, ms.Succeeded(at, name, fence, seconds, Kept("inline", b"1", f"{done:064}")))
+        state = told(state, ms.Succeeded(at, name, fence, seconds, ValueRef("inline", b"1", f"{done:064}")))
         state, done = told(state, ms.Dispatch(at)), done + 1
     for name in sorted(n for n, rec in state.nodes.items() if rec.submitted and not rec.unmet)[:SLOTS]:
         state = told(state, ms.Started(at, name, state.nodes[name].fence, "w"))

@@ -14,7 +14,7 @@ from hexdag_lab.lab.notebook import headless
 from hexdag_lab.lab.notebook.follower import NotebookClaim
 from hexdag_lab.lab.notebook.own_run import own_run
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.leader.leader_lease import Lead
+from hexdag_lab.runtime.leader.leader_lease import LeaderLease
 from hexdag_lab.runtime.process_ids import owner_id
 from hexdag_lab.runtime.stores import open_store
 
@@ -118,7 +118,7 @@ def test_a_notebook_replaces_only_a_leader_that_has_left_for_good(connection, ow
 
     async def scenario():
         async with open_store("memory://") as store:
-            lead = Lead(store, owner)
+            lead = LeaderLease(store, owner)
             assert await lead.take()
             await (lead.give_back() if closes else store.release(lead.lease))
             await Succession(store, "dana", client=lambda: connection.client, take_lead=take_lead).check()

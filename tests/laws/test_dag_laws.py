@@ -24,7 +24,7 @@ from hexdag_lab.core.base.errors import CycleError, DagError, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.heap import Heap, items, pop, push
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.conflict import Conflict
@@ -87,7 +87,7 @@ def test_a_diff_of_maps_is_what_differs(before: Any, after: Any) -> None:
 @examples(300)
 @given(st.lists(st.dictionaries(KEYS, st.none() | st.integers(0, 3), max_size=9), max_size=40))
 def test_an_overlay_holds_what_a_dict_would(updates: Any) -> None:
-    overlay: Overlay[int] = Overlay({})
+    overlay: LayeredMap[int] = LayeredMap({})
     model: dict[str, int] = {}
     versions = []
     for update in updates:

@@ -9,7 +9,7 @@ from hexdag_lab.core.base.persistent import packed
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.runtime.journal import event_pages
-from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.runtime.journal.journal import EventHistory
 from hexdag_lab.support.interpreter_settings import Borrowed
 from hexdag_lab.worker.reporter import attempt_calls
 from tests.lab.conftest import until
@@ -45,7 +45,7 @@ def test_packed_calls_are_replayed_and_listed(inline_lab, model):
 
 
 def past_of_events():
-    past = Past(unread=5, read=lambda: EVENTS[:5])
+    past = EventHistory(unread=5, read=lambda: EVENTS[:5])
     for event in EVENTS[5:]:
         past.extend([event])
     return past

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.model_calls import CallText
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import texts
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter, encode_batch
 from hexdag_lab.serialization import values
@@ -25,7 +25,7 @@ class Blobs(dict):
             raise OSError("the disk is full")
         name = sha256(data).hexdigest()
         self[name] = data
-        return Kept("json", len(data), name, where="blob")
+        return ValueRef("json", len(data), name, where="blob")
 
     def load(self, batch):
         self.reads += 1

@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.queues.archive import settled_cases
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.runtime.journal import event_pages, snapshots
-from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.runtime.journal.journal import EventHistory
 from hexdag_lab.runtime.leader import archiving
 from hexdag_lab.runtime.publish import past_cases
 from hexdag_lab.runtime.publish.call_context import conversation_before
@@ -164,7 +164,7 @@ def test_the_events_of_cases_and_their_votes_leave_the_memory(desk, monkeypatch)
 def test_a_screen_reads_no_event_that_a_snapshot_covers(desk, lab, monkeypatch):
     monkeypatch.setattr(replay, "MAX_QUEUE_EVENTS", 10)
     events = desk.events()
-    desk.feed.events = past = Past(events[10:], 10, lambda: events[:10])
+    desk.feed.events = past = EventHistory(events[10:], 10, lambda: events[:10])
     screen = Screen(lab, only=desk)
     screen.go(node="solve", tab="Story", pane="History")
     until(lambda: (screen.parts.get("pane") or {}).get("events"))

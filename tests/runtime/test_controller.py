@@ -241,7 +241,7 @@ def test_a_leader_that_was_asleep_steps_down_if_another_one_has_led_meanwhile(
 
         async def meanwhile() -> None:
             await store.release(lab.doors._lead.lease)
-            other = leader_lease.Lead(store, "elsewhere:1")
+            other = leader_lease.LeaderLease(store, "elsewhere:1")
             assert await other.take()
             await other.give_back()
 

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import StoreAway
 from hexdag_lab.runtime.agents import agent_runner
-from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Door, Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner, Door
 from tests.runtime.kit import open_gate, pass_gate, until
 
 
@@ -296,7 +296,7 @@ def test_agents_are_asked_and_heard_although_the_store_is_away_for_a_moment(monk
         event, change = SimpleNamespace(seq=3, node="fit", proposal=""), hx.Changeset.on(hx.Dag.of())
         return await desk._ours("run", "watcher", lambda _: False), await desk._propose("run", "watcher", event, change)
 
-    assert asyncio.run(asked()) == (Functions(), "")
+    assert asyncio.run(asked()) == (AgentFunctions(), "")
     assert (lives, sent) == ([], [])
 
 

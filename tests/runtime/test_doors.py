@@ -24,7 +24,7 @@ from hexdag_lab.lab import waiting
 from hexdag_lab.runtime import follower
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import commands
-from hexdag_lab.runtime.leader.inbox import Inbox, Item, settle
+from hexdag_lab.runtime.leader.inbox import Inbox, InboxItem, settle
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from hexdag_lab.runtime.thread import LoopThread, cancelled, on_thread
@@ -39,9 +39,9 @@ def test_the_inbox_lingers_for_company_until_something_comes_that_cannot_wait() 
         loop = asyncio.get_running_loop()
         inbox = Inbox(loop)
         for message, later in (("a", 0.0), ("b", 0.01), ("now!", 0.02)):
-            loop.call_later(later, inbox.put, Item("", message))
+            loop.call_later(later, inbox.put, InboxItem("", message))
         hurried = await inbox.linger(60, lambda item: not item.message.endswith("!"))
-        loop.call_later(0.0, inbox.put, Item("", "c"))
+        loop.call_later(0.0, inbox.put, InboxItem("", "c"))
         return hurried, await inbox.linger(0.05, lambda item: True)
 
     hurried, patient = asyncio.run(asyncio.wait_for(main(), 10))
@@ -57,7 +57,7 @@ def test_while_the_inbox_lingers_only_what_cannot_wait_wakes_the_loop(monkeypatc
         lingering = asyncio.create_task(inbox.linger(60, lambda item: item.message != "now!"))
         await asyncio.sleep(0)
         for message in [*range(100), "now!"]:
-            inbox.put(Item("", message))
+            inbox.put(InboxItem("", message))
         assert len(await lingering) == 101
         return len(woken)
 
@@ -67,7 +67,7 @@ def test_while_the_inbox_lingers_only_what_cannot_wait_wakes_the_loop(monkeypatc
 def test_the_inbox_gives_all_that_came_from_any_thread_in_order() -> None:
     async def main() -> list[Any]:
         inbox, found = Inbox(asyncio.get_running_loop()), list[Any]()
-        threads = [threading.Thread(target=lambda: [inbox.put(Item("", n)) for n in range(500)]) for _ in range(4)]
+        threads = [threading.Thread(target=lambda: [inbox.put(InboxItem("", n)) for n in range(500)]) for _ in range(4)]
         for thread in threads:
             thread.start()
         while len(found) < 2000:
@@ -93,7 +93,7 @@ def test_a_message_after_the_end_is_no_error() -> None:
     loop = asyncio.new_event_loop()
     inbox = Inbox(loop)
     loop.close()
-    inbox.put(Item("", "late"))
+    inbox.put(InboxItem("", "late"))
     assert [item.message for item in inbox.drain()] == ["late"]
 
 

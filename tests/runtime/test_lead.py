@@ -25,7 +25,7 @@ class Flaky(MemoryStore):
         super().__init__()
         self.troubles: list[Any] = []
         self.troubled = asyncio.Event()
-        self.lead: leader_lease.Lead | None = None
+        self.lead: leader_lease.LeaderLease | None = None
 
     async def commit(self, *args: Any, **named: Any) -> Any:
         trouble = self.troubles.pop(0) if self.troubles else None
@@ -38,10 +38,10 @@ class Flaky(MemoryStore):
         return done
 
 
-def play(scenario: Callable[[Flaky, leader_lease.Lead], Coroutine[Any, Any, None]]) -> None:
+def play(scenario: Callable[[Flaky, leader_lease.LeaderLease], Coroutine[Any, Any, None]]) -> None:
     async def played() -> None:
         store = Flaky()
-        store.lead = leader_lease.Lead(store, "here:1")
+        store.lead = leader_lease.LeaderLease(store, "here:1")
         assert await store.lead.take()
         await scenario(store, store.lead)
 
@@ -57,7 +57,7 @@ def _at_once() -> Any:
 
 @given(st.lists(st.sampled_from([None, LOST_BEFORE, LOST_AFTER, LEASE_GONE]), max_size=8))
 def test_whatever_is_lost_on_the_way_each_commit_is_done_once_and_in_order(troubles: list[str | None]) -> None:
-    async def scenario(store: Flaky, leading: leader_lease.Lead) -> None:
+    async def scenario(store: Flaky, leading: leader_lease.LeaderLease) -> None:
         store.troubles = list(troubles)
         for number in range(6):
             await leading.commit({"last": b"%d" % number}, {"log": [b"%d" % number]})
@@ -68,13 +68,13 @@ def test_whatever_is_lost_on_the_way_each_commit_is_done_once_and_in_order(troub
 
 @pytest.mark.parametrize("trouble", [LOST_BEFORE, LOST_AFTER, LEASE_GONE])
 def test_a_leader_whose_store_was_away_steps_down_if_another_one_has_led_meanwhile(trouble: str) -> None:
-    async def scenario(store: Flaky, leading: leader_lease.Lead) -> None:
+    async def scenario(store: Flaky, leading: leader_lease.LeaderLease) -> None:
         store.troubles = [trouble]
         late = asyncio.ensure_future(leading.commit({}, {"log": [b"ours"]}))
         await store.troubled.wait()
         assert leading.lease is not None
         await store.release(leading.lease)
-        assert await leader_lease.Lead(store, "elsewhere:1").take()
+        assert await leader_lease.LeaderLease(store, "elsewhere:1").take()
         with pytest.raises(LabInUse, match="another process leads this lab now"):
             await late
         assert [row.data for row in await store.read("log")] == ([b"ours"] if trouble == LOST_AFTER else [])
@@ -89,10 +89,10 @@ def test_a_commit_in_doubt_is_not_done_twice_though_the_lease_ends_and_is_taken_
         leader_lease, "AGAIN", 0.2
     )  # the lease is looked after several times before the commit tries again
 
-    async def scenario(store: Flaky, _: leader_lease.Lead) -> None:
+    async def scenario(store: Flaky, _: leader_lease.LeaderLease) -> None:
         assert store.lead is not None
         await store.lead.give_back()
-        store.lead = leading = leader_lease.Lead(store, "here:1", ttl=0.03)
+        store.lead = leading = leader_lease.LeaderLease(store, "here:1", ttl=0.03)
         assert await leading.take()
         keeping = asyncio.ensure_future(leading.keep())
         store.troubles = [LOST_AFTER]
@@ -108,7 +108,7 @@ def test_a_commit_in_doubt_is_not_done_twice_though_the_lease_ends_and_is_taken_
 
 
 def test_what_a_store_refuses_is_not_tried_again() -> None:
-    async def scenario(store: Flaky, leading: leader_lease.Lead) -> None:
+    async def scenario(store: Flaky, leading: leader_lease.LeaderLease) -> None:
         async def full(*_: Any, **__: Any) -> Any:
             raise StoreUnavailable("the disk is full")
 

@@ -15,7 +15,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish import tracing
 from hexdag_lab.runtime.publish.tracing import TracedSpans
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -115,7 +115,7 @@ def past(nodes: int) -> list[Any]:
     for number in range(nodes):
         name, at = f"n{number}", float(number)
         events.append(ev.NodeStarted(2 * number + 1, at, name, 1, number))
-        events.append(ev.NodeSucceeded(2 * number + 2, at, name, 1, number, 0.1, Kept("json", 1, "")))
+        events.append(ev.NodeSucceeded(2 * number + 2, at, name, 1, number, 0.1, ValueRef("json", 1, "")))
     return events
 
 

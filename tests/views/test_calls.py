@@ -19,7 +19,7 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.core.machine.explain.story import sentence
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, CallText
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.call_list import CallList
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from hexdag_lab.views.model import calls as model
@@ -38,24 +38,24 @@ ANSWER = "<b>said</b> "  #: three tokens
 # -- a list, from receipts
 
 
-def listed(*receipts: dict[str, Any], messages: Any = (), reads: list[Kept] | None = None) -> CallList:
+def listed(*receipts: dict[str, Any], messages: Any = (), reads: list[ValueRef] | None = None) -> CallList:
     response = json.dumps({"choices": [{"message": {"content": ANSWER}}]})
     batch = [["/chat/completions", json.dumps({"messages": list(messages)}), 200, "application/json", response]]
 
-    def read(kept: Kept) -> Any:
+    def read(kept: ValueRef) -> Any:
         if reads is not None:
             reads.append(kept)
         return batch
 
     def entry(number: int, fields: dict[str, Any]) -> CallEntry:
-        receipt = CallReceipt(f"c{number}", "small", text=CallText(Kept("json", 1, f"{number:064}")), **fields)
+        receipt = CallReceipt(f"c{number}", "small", text=CallText(ValueRef("json", 1, f"{number:064}")), **fields)
         return CallEntry(number, 0.0, 1, CallSource("read", item=number), receipt)
 
     return CallList(lambda: [entry(*each) for each in enumerate(receipts)], read)
 
 
 def test_a_page_of_many_calls_reads_only_its_own_texts():
-    reads: list[Kept] = []
+    reads: list[ValueRef] = []
     calls = listed(*[{}] * 9_999, {"error": "HTTP 429"}, reads=reads)
     page = call_page("run", calls, CallsAsked(10**9), excerpt_of)
     assert (page["first"], page["total"], len(page["rows"]), len(reads)) == (9_980, 10_000, 20, 20)

@@ -16,7 +16,7 @@ from hexdag_lab.agent_tools.node_text import node_text
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.items import FailedItem, ItemRecord, ItemRow
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.item_list import ItemList, ItemReader
 from hexdag_lab.views.model.graph import Stream
 from hexdag_lab.views.model.run_panel import wave_progress
@@ -29,16 +29,16 @@ from hexdag_lab.views.session.run_screen import RunScreen
 # -- the list, from reported rows
 
 
-def batch(data: Any, codec: str = "json") -> Kept:
+def batch(data: Any, codec: str = "json") -> ValueRef:
     text = json.dumps(data).encode()
-    return Kept(codec, len(text), str(hash(text)), text)
+    return ValueRef(codec, len(text), str(hash(text)), text)
 
 
-def reported(**positions: Any) -> Kept:
+def reported(**positions: Any) -> ValueRef:
     return batch([ItemRow(at, str(at), state) for state, many in positions.items() for at in many])
 
 
-def record(total: int, *rows: Kept, state: NodeState = NodeState.RUNNING, failed: int = 0) -> NodeRecord:
+def record(total: int, *rows: ValueRef, state: NodeState = NodeState.RUNNING, failed: int = 0) -> NodeRecord:
     return NodeRecord(state=state, items=ItemRecord(total=total, rows=rows, failed=(FailedItem(0, ""),) * failed))
 
 
@@ -46,12 +46,12 @@ class Reading:
     """A reader that notes each batch that it reads. Those in `lost` cannot be read."""
 
     def __init__(self) -> None:
-        self.reader, self.batches, self.lost = ItemReader(), list[Kept](), list[Kept]()
+        self.reader, self.batches, self.lost = ItemReader(), list[ValueRef](), list[ValueRef]()
 
     def __call__(self, rec: NodeRecord) -> ItemList:
         return self.reader.items("read", rec, self._read, shows_items=True)
 
-    def _read(self, kept: Kept) -> Any:
+    def _read(self, kept: ValueRef) -> Any:
         self.batches.append(kept)
         if kept in self.lost:
             raise OSError("the store is away")

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.evidence.evidence import Evidence, Gain
 from hexdag_lab.core.machine.studies.state import StudyState
@@ -120,7 +120,7 @@ def record(id_, score, parent="baseline", **fields):
 def study_with(*records, best="e1"):
     baseline = Measure(0.81234, metrics=FrozenDict({"f1": 0.5, "recall": 0.84}))
     terms = StudyTerms("fit~s1", "evaluate", "auc", "max", ("predict",), baseline, 1, FrozenDict())
-    experiments = Overlay({one.id: one for one in (record("baseline", baseline.mean, ""), *records)})
+    experiments = LayeredMap({one.id: one for one in (record("baseline", baseline.mean, ""), *records)})
     return StudyState(terms, "fit/p1", "dana", 0.0, experiments, tried=len(records), best=best)
 
 
@@ -154,7 +154,7 @@ def test_once_the_code_is_known_to_be_random_all_rows_are_sent_again_with_its_sp
 
 def test_a_row_gets_its_change_when_its_parent_ends_after_it():
     before = study_with(record("e1", None), record("e2", 0.9, "e1"), best="e2")
-    after = before._replace(experiments=Overlay({**before.experiments, "e1": E1}))
+    after = before._replace(experiments=LayeredMap({**before.experiments, "e1": E1}))
     rows = board.changed_rows(after, before)
     assert [row["figures"]["change"] for row in rows] == ["", "+0.061", "+0.02688"]
     assert len({len(row["figures"]["score"]) for row in rows}) == 1, "the whole column gets the new digits"

@@ -9,10 +9,10 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.runs.run import Failure, RunStatus
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.views.model.spans import Span, Spans, spans_of
 
-NOTHING = Kept("inline", 0, "")
+NOTHING = ValueRef("inline", 0, "")
 
 
 def started(seq: int, at: float, node: str, worker: str = "w1") -> ev.NodeStarted:

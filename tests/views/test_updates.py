@@ -11,7 +11,7 @@ import pytest
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.runtime.publish.feed import Feed
-from hexdag_lab.views.session.updates import Gone, Updates
+from hexdag_lab.views.session.updates import PageClosed, Updates
 from tests.runtime.kit import until
 
 GOING = RunState(run="r", status=RunStatus.RUNNING)
@@ -76,7 +76,7 @@ def test_what_fails_ends_nothing_and_what_is_gone_ends_it() -> None:
     until(lambda: done)
 
     def leave() -> None:
-        raise Gone
+        raise PageClosed
 
     updates.do(leave)
     until(lambda: not updates._thread.is_alive())

@@ -13,10 +13,10 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import values
-from hexdag_lab.worker.execute import AttemptOutcome, Services, execute
+from hexdag_lab.worker.execute import AttemptOutcome, WorkerServices, execute
 from hexdag_lab.worker.results.recent import Recent
 from hexdag_lab.worker.safepoint import Answers
 
@@ -82,7 +82,7 @@ def attempt(
     recent: Recent | None = None,
     **options: Any,
 ) -> Attempt:
-    """Run `fn` as the node "n". `ups`: parameter -> value or `Kept` from upstream;
+    """Run `fn` as the node "n". `ups`: parameter -> value or `ValueRef` from upstream;
     `many`: upstream -> value for the collector;
     `pool`: parameter -> what an earlier attempt left in the pool;
     `answers`: to it at its safe points; `hears`: who hears what it says.
@@ -92,7 +92,7 @@ def attempt(
     fields = {name: options.pop(name) for name in list(options) if name in Task._fields and name not in _BOTH}
     spec = hx.NodeSpec("n", fn, **options)
     inputs = [
-        Input(param, param, 1, v if isinstance(v, Kept) else values.encode(v)) for param, v in (ups or {}).items()
+        Input(param, param, 1, v if isinstance(v, ValueRef) else values.encode(v)) for param, v in (ups or {}).items()
     ]
     inputs += [Input(MANY, up, 1, values.encode(value)) for up, value in (many or {}).items()]
     inputs += [Input(param, param, 1) for param in pool or {}]
@@ -102,7 +102,7 @@ def attempt(
         params=FrozenDict(spec.params), inputs=tuple(inputs), timeout=spec.timeout, durable=spec.durable,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,
     )._replace(**fields)  # fmt: skip
-    world = Services(
+    world = WorkerServices(
         "w0", store.get, store.put if blobs else None, lambda *_: dag or hx.Dag.of(), later.append, answers
     )._replace(recent=recent)
 

@@ -21,7 +21,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.worker.context import Note
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services, execute
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices, execute
 from hexdag_lab.worker.failures import with_sources
 from tests.worker.attempts import attempt
 
@@ -97,7 +97,7 @@ def test_an_attempt_is_lost_if_the_pool_cannot_make_an_accepted_input_again() ->
     assert [type(message) for message in said] == [ms.Lost]
 
 
-WORLD = Services("w0", lambda sha: b"", None, lambda *_: None, lambda work: None)
+WORLD = WorkerServices("w0", lambda sha: b"", None, lambda *_: None, lambda work: None)
 
 # -- models
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from hexdag_lab.core.runs.items import Each, ItemRow
+from hexdag_lab.core.runs.items import ItemRow, MapInstructions
 from hexdag_lab.serialization import values
 from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.serialization.item_source import source_of
@@ -22,7 +22,7 @@ def test_an_old_result_goes_only_to_the_key_that_had_it(release):
         rows.append(list(ItemRow(position, key, "done")))
         if release == "0.7":
             rows[-1] += [id_, ids.of(key)]
-    each = Each("owed", "", old_rows=(values.kept("json", json.dumps(rows).encode()),))
+    each = MapInstructions("owed", "", old_rows=(values.kept("json", json.dumps(rows).encode()),))
     items = name_items(source_of({"ann": 10, "bo": 10, "cy": 10, "di": 30}, "owed"), ids, (), {})
     found = OldRecords(each, None).outcomes(items, saved)
     assert {items[at].key: outcome.value for at, outcome in found.items()} == {"bo": "paid bo", "cy": "paid cy"}

@@ -15,7 +15,7 @@ from hexdag_lab.pickling.ship import has_safe_points
 from hexdag_lab.serialization import values
 from hexdag_lab.worker import safepoint
 from hexdag_lab.worker.execute import NOTHING
-from hexdag_lab.worker.safepoint import Answers, Displaced
+from hexdag_lab.worker.safepoint import Answers, AttemptMoved
 from tests.worker.attempts import Attempt, attempt
 
 
@@ -119,8 +119,8 @@ def test_an_answer_that_nobody_waits_for_is_dropped_and_an_end_answers_all() -> 
     answers.give(("r", "n", 1), 0, True)
     threading.Timer(0.05, answers.end).start()
     assert answers.ask(("r", "n", 1), 0, lambda: None) is False
-    assert issubclass(Displaced, BaseException)
-    assert not issubclass(Displaced, Exception)
+    assert issubclass(AttemptMoved, BaseException)
+    assert not issubclass(AttemptMoved, Exception)
 
 
 def items(*found):

@@ -16,7 +16,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.pickling import module_files, pickler
 from hexdag_lab.pickling.sent_modules import sent_modules
-from hexdag_lab.pickling.ship import Loaded, modules_in, pack, source_in, unpack
+from hexdag_lab.pickling.ship import LoadedCode, modules_in, pack, source_in, unpack
 
 LOCKED = """
 from __future__ import annotations
@@ -69,7 +69,7 @@ def packed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pack]:
 
 def loaded(data: bytes, run: str = "run") -> Callable[..., Any]:
     with sent_modules(run, modules_in(data)):
-        return Loaded(*unpack(data, sha256(data).hexdigest())).fn
+        return LoadedCode(*unpack(data, sha256(data).hexdigest())).fn
 
 
 @pytest.mark.parametrize(

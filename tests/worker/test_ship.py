@@ -20,7 +20,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.pickling import pickler, ship
-from hexdag_lab.pickling.ship import Loaded, load, pack, pack_value, unpack
+from hexdag_lab.pickling.ship import LoadedCode, load, pack, pack_value, unpack
 
 OFFSET = 10
 
@@ -49,7 +49,7 @@ def makes_a_row(n: int) -> Row:
 
 def shipped(fn: Any) -> Callable[..., Any]:
     data = pack(hx.NodeSpec("n", fn))
-    return Loaded(*unpack(data, sha256(data).hexdigest())).fn
+    return LoadedCode(*unpack(data, sha256(data).hexdigest())).fn
 
 
 def elsewhere(data: bytes, expression: str, path: Path | None = None) -> str:
@@ -220,7 +220,7 @@ def test_the_members_of_an_enum_keep_their_attributes() -> None:
             self.mass, self._radius = mass, radius
 
     data = pack(hx.NodeSpec("n", lambda: (Planet.EARTH.mass, Planet.EARTH._radius)))
-    assert Loaded(*unpack(data, sha256(data).hexdigest())).fn() == (5, 6)
+    assert LoadedCode(*unpack(data, sha256(data).hexdigest())).fn() == (5, 6)
 
 
 def test_a_node_without_a_function_says_how_to_get_one() -> None:

@@ -311,7 +311,7 @@ _SINCE_0_8 = {
     "plain_files.running.first_run.her_number": "judge.plain_files.running.first_run.same_score",
     "plain_files.running.splitters.her_folds": "judge.plain_files.running.splitters.by_splitter",
     "standard_types": "support.standard_types",
-    "step_tickets": "support.step_tickets",
+    "step_tickets": "support.step_handles",
     "text_files": "support.text_files",
     "worker.cases.keys": "serialization.case_keys",
     "worker.cases.offers": "serialization.case_offers",

@@ -21,7 +21,7 @@ _SMALL_GAP = re.compile(r"[^\w\n]{0,3}")
 WordSpan = tuple[int, int]
 
 
-class Stretch(NamedTuple):
+class LineSegment(NamedTuple):
     """A piece of a line. A changed one without text is the place at which the other side has further words."""
 
     text: str
@@ -41,7 +41,7 @@ class MarkedLine(NamedTuple):
     position: int
     is_added: bool
     section: str
-    stretches: tuple[Stretch, ...]
+    stretches: tuple[LineSegment, ...]
     has_other_side: bool
 
     @property
@@ -55,7 +55,7 @@ class MarkedLine(NamedTuple):
         return any(stretch.is_changed and stretch.text for stretch in self.stretches)
 
 
-def text_of(stretches: Sequence[Stretch]) -> str:
+def text_of(stretches: Sequence[LineSegment]) -> str:
     """Return the text without its marks."""
     return "".join(stretch.text for stretch in stretches)
 
@@ -104,7 +104,7 @@ def _mark_block(diff: Sequence[str], section: str, block: list[int]) -> Iterator
             start += len(text) + 1
 
 
-def compare_words(old: str, new: str) -> tuple[tuple[Stretch, ...], tuple[Stretch, ...]]:
+def compare_words(old: str, new: str) -> tuple[tuple[LineSegment, ...], tuple[LineSegment, ...]]:
     """Return two texts, each with the words marked that the other lacks."""
     before, after = _changed_spans(old, new)
     return _cut_at(old, before, 0), _cut_at(new, after, 0)
@@ -166,7 +166,7 @@ def _add_span(spans: list[WordSpan], text: str, words: list[re.Match[str]], firs
     spans.append((start, end))
 
 
-def _cut_at(line: str, spans: Sequence[WordSpan], offset: int) -> tuple[Stretch, ...]:
+def _cut_at(line: str, spans: Sequence[WordSpan], offset: int) -> tuple[LineSegment, ...]:
     """`offset` is where the line begins in the text that the spans are of."""
     stretches = []
     done = 0
@@ -174,13 +174,15 @@ def _cut_at(line: str, spans: Sequence[WordSpan], offset: int) -> tuple[Stretch,
         if end < offset or start > offset + len(line):
             continue
         begin = max(0, start - offset)
-        stretches += [Stretch(line[done:begin], False), Stretch(line[begin : end - offset], True)]
+        stretches += [LineSegment(line[done:begin], False), LineSegment(line[begin : end - offset], True)]
         done = end - offset
-    stretches.append(Stretch(line[done:], False))
+    stretches.append(LineSegment(line[done:], False))
     return tuple(stretch for stretch in stretches if stretch.text or stretch.is_changed)
 
 
-def excerpt(stretches: Sequence[Stretch], width: int, length: Callable[[str], int] = len) -> tuple[Stretch, ...]:
+def excerpt(
+    stretches: Sequence[LineSegment], width: int, length: Callable[[str], int] = len
+) -> tuple[LineSegment, ...]:
     """Return a line without its indent, in at most `width`. What is unchanged gives way to "…" first."""
     whole = _strip(stretches)
     if length(text_of(whole)) <= width:
@@ -196,7 +198,7 @@ def excerpt(stretches: Sequence[Stretch], width: int, length: Callable[[str], in
     return _cut_end(_with_context(whole, context), width, length)
 
 
-def _strip(stretches: Sequence[Stretch]) -> tuple[Stretch, ...]:
+def _strip(stretches: Sequence[LineSegment]) -> tuple[LineSegment, ...]:
     parts = list(stretches)
     if parts:
         parts[0] = parts[0]._replace(text=parts[0].text.lstrip())
@@ -204,7 +206,7 @@ def _strip(stretches: Sequence[Stretch]) -> tuple[Stretch, ...]:
     return tuple(parts)
 
 
-def _with_context(stretches: tuple[Stretch, ...], context: int) -> tuple[Stretch, ...]:
+def _with_context(stretches: tuple[LineSegment, ...], context: int) -> tuple[LineSegment, ...]:
     shown = []
     for index, (text, is_changed) in enumerate(stretches):
         short = text
@@ -212,7 +214,7 @@ def _with_context(stretches: tuple[Stretch, ...], context: int) -> tuple[Stretch
             head = _first_words(text, context) if index > 0 else ""
             tail = _first_words(text[::-1], context)[::-1] if index < len(stretches) - 1 else ""
             short = f"{head}…{tail}"
-        shown.append(Stretch(min(text, short, key=len), is_changed))
+        shown.append(LineSegment(min(text, short, key=len), is_changed))
     return tuple(shown)
 
 
@@ -221,7 +223,7 @@ def _first_words(text: str, most: int) -> str:
     return text[:most] if end < 0 else text[: end + 1]
 
 
-def _cut_end(stretches: tuple[Stretch, ...], width: int, length: Callable[[str], int]) -> tuple[Stretch, ...]:
+def _cut_end(stretches: tuple[LineSegment, ...], width: int, length: Callable[[str], int]) -> tuple[LineSegment, ...]:
     shown = []
     room = width - 1
     for stretch in stretches:
@@ -231,5 +233,8 @@ def _cut_end(stretches: tuple[Stretch, ...], width: int, length: Callable[[str],
         shown.append(stretch._replace(text=text))
         room -= length(text)
         if text != stretch.text:
-            return (*shown, Stretch("…", False))
+            return (*shown, LineSegment("…", False))
     return tuple(shown)
+
+
+Stretch = LineSegment  # its name until 0.8

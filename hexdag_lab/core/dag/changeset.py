@@ -143,7 +143,8 @@ class Changeset:
     in_reply_to: str = field(default="", compare=False)  # the earlier proposal that such a proposal replaces
     target: Dag | None = field(default=None, repr=False)  # the graph after the change; None if it was read from text
     results: Mapping[str, Any] = field(default_factory=FrozenDict)
-    inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)  # of the run: name -> `Kept`, or None
+    # of the run: name -> `ValueRef`, or None
+    inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)
     _digest: bytes = field(default=b"", init=False, repr=False)  # computed on first use
     _onto: Dag | None = field(default=None, init=False, repr=False)  # the graph object that `rebase` made `target` from
 

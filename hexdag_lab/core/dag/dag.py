@@ -16,7 +16,7 @@ from hexdag_lab.core.base.codec import register
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import DuplicateNode
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.screens import bundle
 from hexdag_lab.core.base.speedups import in_bulk
 from hexdag_lab.core.base.wording import and_more, counted
@@ -38,7 +38,7 @@ __all__ = ["Change", "Dag", "Edge", "Entry", "unbound_params"]
 
 Ancestry = tuple[bytes, Any]
 """The digest of the graph that an edit was made on, and that graph's own ancestry."""
-Maps = tuple[MerkleMap[Entry], Overlay[NodePlace]]
+Maps = tuple[MerkleMap[Entry], LayeredMap[NodePlace]]
 """Entries and places of a graph."""
 
 
@@ -73,7 +73,7 @@ class Dag:
 
     entries: MerkleMap[Entry]
     version: int
-    _places: Overlay[NodePlace]
+    _places: LayeredMap[NodePlace]
     _ancestry: Ancestry | None
     _waves: NodeWaves | WaveMoves | None  # computed; those of an older version with the moves since; not computed
     _edges: frozenset[Edge] | None
@@ -132,7 +132,7 @@ class Dag:
         for entry in entries.values():
             check_models(*entry, lambda up: entries[up].spec)
         places = {name: (level, downs_of(below.get(name, ()))) for name, level in levels.items()}
-        return cls._make((MerkleMap(entries), Overlay(places)), version, None, None)
+        return cls._make((MerkleMap(entries), LayeredMap(places)), version, None, None)
 
     @classmethod
     def _make(cls, maps: Maps, version: int, ancestry: Ancestry | None, waves: NodeWaves | WaveMoves | None) -> Dag:

@@ -14,7 +14,7 @@ from hexdag_lab.core.runs.files import Files
 from hexdag_lab.core.runs.model_calls import CallGrant, Grants
 from hexdag_lab.core.runs.reuse import Recipe
 from hexdag_lab.core.runs.steps import Wake
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .messages import Message
 
@@ -91,10 +91,10 @@ class Index(NamedTuple):
     seconds: float
     seq: int
     recipe: Recipe
-    preview: Kept | None = None
+    preview: ValueRef | None = None
     files: Files | None = None
     scheme: int = 2  # of the digests in the key
-    output: Kept | None = None
+    output: ValueRef | None = None
 
 
 class AskVote(NamedTuple):

@@ -29,7 +29,7 @@ from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
 from hexdag_lab.core.runs.shards import ShardChange, ShardProgress
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Seat
@@ -135,14 +135,14 @@ class RunStarted(Event):
 
     run: str
     dag: Dag
-    inputs: FrozenDict[Kept]
+    inputs: FrozenDict[ValueRef]
     policy: Policy
     seats: tuple[Seat, ...]
     owner: str
     by: str
     schedule: str = "ready"
     budget: Budget | Fraction | None = None
-    done: FrozenDict[Kept] = FrozenDict()
+    done: FrozenDict[ValueRef] = FrozenDict()
     trust: Trust = Trust()
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
@@ -345,7 +345,7 @@ class NodeReused(_OfNode):
     made: Made
     why: str
     files: Files | None = None
-    output: Kept | None = None
+    output: ValueRef | None = None
 
 
 # -- agents
@@ -475,11 +475,11 @@ class _Result(_OfNode):
 
     fence: int
     seconds: float
-    result: Kept
+    result: ValueRef
     worker: str = ""
-    preview: Kept | None = None
+    preview: ValueRef | None = None
     files: Files | None = None
-    output: Kept | None = None
+    output: ValueRef | None = None
 
 
 @record
@@ -507,7 +507,7 @@ class NodeKept(_OfNode):
         fence: The attempt that made it, if another result has replaced it meanwhile. Earlier versions still have it.
     """
 
-    result: Kept
+    result: ValueRef
     fence: int = 0
 
 
@@ -521,8 +521,8 @@ class NodePreviewed(_OfNode):
     """
 
     replaces: str
-    preview: Kept | None
-    output: Kept | None = None
+    preview: ValueRef | None
+    output: ValueRef | None = None
 
 
 @record
@@ -584,7 +584,7 @@ class NodeCheckpointed(_OfNode):
 
     fence: int
     number: int
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     bookmark: Bookmark | None = None
 
 
@@ -664,7 +664,7 @@ class NodeSuspended(_OfNode):
     """A node waits for a decision. Its attempt has ended; the node is called again with its saved state."""
 
     waits_for: str
-    saved: Kept | None = None
+    saved: ValueRef | None = None
 
 
 @record

@@ -36,7 +36,7 @@ from hexdag_lab.core.runs.reuse import Found
 from hexdag_lab.core.runs.run import Bookmark, Failure, Outcome
 from hexdag_lab.core.runs.sandbox import Denial, Measure
 from hexdag_lab.core.runs.steps import StepIntent
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
@@ -75,14 +75,14 @@ class StartRun(_Sent):
 
     run: str
     dag: Dag
-    inputs: FrozenDict[Kept]
+    inputs: FrozenDict[ValueRef]
     policy: Policy
     seats: tuple[Seat, ...]
     owner: str
     by: str
     schedule: str = "ready"
     budget: Budget | Fraction | None = None
-    done: FrozenDict[Kept] = FrozenDict()
+    done: FrozenDict[ValueRef] = FrozenDict()
     trust: Trust = Trust()
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
@@ -606,12 +606,12 @@ class Started(_OfAttempt):
 @record
 class Succeeded(_OfAttempt):
     seconds: float
-    result: Kept
+    result: ValueRef
     worker: str = ""
-    preview: Kept | None = None
+    preview: ValueRef | None = None
     sampled: bool = False
     files: Files | None = None
-    output: Kept | None = None
+    output: ValueRef | None = None
     measure: Measure | None = None
     denied: tuple[Denial, ...] = ()
     wrote: tuple[str, ...] = ()
@@ -686,7 +686,7 @@ class Suspended(_OfAttempt):
 
     seconds: float
     proposal: str
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     asks: Ask | None = None
     lacks_money: str = ""
     step: StepIntent | None = None
@@ -740,7 +740,7 @@ class Checkpointed(_OfAttempt):
     """
 
     number: int
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     worker: str = ""
     bookmark: Bookmark | None = None
 
@@ -751,15 +751,15 @@ class PreviewMade(_Sent):
 
     node: str
     replaces: str
-    preview: Kept | None
-    output: Kept | None = None
+    preview: ValueRef | None
+    output: ValueRef | None = None
 
 
 @record
 class ResultKept(_OfAttempt):
     """A result that was only in workers' memory is now kept."""
 
-    result: Kept
+    result: ValueRef
 
 
 @record
@@ -864,7 +864,7 @@ class ArchiveCases(_Sent):
     """The leader has stored some ended cases as they were after event `seq`. The answer is whether that counts."""
 
     keys: tuple[str, ...]
-    page: Kept
+    page: ValueRef
     seq: int
 
 
@@ -899,7 +899,7 @@ Message = (
     | SetToolPolicy | SetQueueTerms | AddCases | RetryCases | CancelCases | Poll | ArchiveCases
 )  # fmt: skip
 
-check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
+check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, ValueRef, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called, Replied)

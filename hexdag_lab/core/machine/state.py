@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.heap import Heap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.speedups import last_answer, last_answer_to_all, wide
 from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.dag import Dag
@@ -24,7 +24,7 @@ from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.rank import Ranks, ranked
 from hexdag_lab.core.runs.region import Reach
 from hexdag_lab.core.runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policies.presets import solo as _solo
@@ -62,9 +62,9 @@ class Version(NamedTuple):
     reason: str = ""
     proposal: str | None = None
     at: float = 0.0
-    nodes: Overlay[NodeRecord] = Overlay({})
-    inputs: FrozenDict[Kept] = FrozenDict()
-    remade: Overlay[NodeRecord] = Overlay({})
+    nodes: LayeredMap[NodeRecord] = LayeredMap({})
+    inputs: FrozenDict[ValueRef] = FrozenDict()
+    remade: LayeredMap[NodeRecord] = LayeredMap({})
     scored: bool = False
     from_cells: bool = False
 
@@ -182,12 +182,12 @@ class RunState(NamedTuple):
     since: float | None = None
     short: Budget | None = None
     measured: float = 0.0
-    inputs: FrozenDict[Kept] = FrozenDict()
+    inputs: FrozenDict[ValueRef] = FrozenDict()
     versions: tuple[Version, ...] = ()
     dag: Dag = _EMPTY
-    nodes: Overlay[NodeRecord] = Overlay({})
-    gone: Overlay[NodeRecord] = Overlay({})
-    proposals: Overlay[Proposal] = Overlay({})
+    nodes: LayeredMap[NodeRecord] = LayeredMap({})
+    gone: LayeredMap[NodeRecord] = LayeredMap({})
+    proposals: LayeredMap[Proposal] = LayeredMap({})
     open: tuple[str, ...] = ()
     approved: tuple[str, ...] = ()
     frontier: Heap = None
@@ -197,7 +197,7 @@ class RunState(NamedTuple):
     outstanding: int = 0
     left: int = 0
     dues: FrozenDict[float] = FrozenDict()
-    held: FrozenDict[tuple[int, float, Kept, str, Kept | None, Files | None, Kept | None]] = FrozenDict()
+    held: FrozenDict[tuple[int, float, ValueRef, str, ValueRef | None, Files | None, ValueRef | None]] = FrozenDict()
     moves: FrozenDict[Moving] = FrozenDict()
     waiters: FrozenDict[tuple[str, ...]] = FrozenDict()
     claims: FrozenDict[Claim] = FrozenDict()
@@ -210,7 +210,7 @@ class RunState(NamedTuple):
     counters: FrozenDict[int] = FrozenDict()
     trust: Trust = Trust()
     tools: ToolLedger = ToolLedger()
-    numbered: Overlay[tuple[tuple[int, str], ...]] = Overlay({})
+    numbered: LayeredMap[tuple[tuple[int, str], ...]] = LayeredMap({})
     operations: FrozenDict[Listed] = FrozenDict()
     calls: FrozenDict[Usage] = FrozenDict()
     failing: FrozenDict[int] = FrozenDict()
@@ -218,7 +218,7 @@ class RunState(NamedTuple):
     finished: bool = False
     lost: FrozenDict[int] = FrozenDict()
     unstored: tuple[tuple[str, int, int], ...] = ()
-    questions: Overlay[Question] = Overlay({})
+    questions: LayeredMap[Question] = LayeredMap({})
     trials: FrozenDict[Trial] = FrozenDict()
     cleanups: FrozenDict[str] = FrozenDict()
     ending: Ending | None = None
@@ -414,11 +414,11 @@ class _OpenQuestions(NamedTuple):
 
 @last_answer_to_all  # each new state is asked, and a thousand cases may wait
 def _open_questions(
-    questions: Overlay[Question],
+    questions: LayeredMap[Question],
     waits: FrozenDict[str],
     votes: tuple[str, ...],
     waiters: FrozenDict[tuple[str, ...]],
-    nodes: Overlay[NodeRecord] | None,
+    nodes: LayeredMap[NodeRecord] | None,
 ) -> _OpenQuestions:
     ids = set(waits.values()).difference(votes)
     for id_, names in waiters.items():

@@ -7,7 +7,7 @@ from typing import Any
 
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.runs.run import NodeRecord
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from . import effects as ef
 from . import events as ev
@@ -16,11 +16,11 @@ from .state import RunState
 
 LATE = 1.0  #: seconds of delay or clock difference after which an event also records when it happened
 
-Sign = Callable[[Kept], Kept]
+Sign = Callable[[ValueRef], ValueRef]
 """Signs a value with the lab's key, which the core does not have. It is a pure function."""
 
 
-def unsigned(value: Kept) -> Kept:
+def unsigned(value: ValueRef) -> ValueRef:
     return value
 
 

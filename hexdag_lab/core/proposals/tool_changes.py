@@ -21,7 +21,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.written_tools import written_tools
 from hexdag_lab.core.runs.pinned import SETTINGS
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 _ENVIRONMENT = ("environ", "getenv")  #: the names by which code reads a variable
 
@@ -67,7 +67,7 @@ class _Tool:
         return {name for mark in self.live | self.written for name in mark.reads}
 
 
-def tool_changes(dag: Dag, inputs: Mapping[str, Kept], change: Changeset) -> ToolChanges:
+def tool_changes(dag: Dag, inputs: Mapping[str, ValueRef], change: Changeset) -> ToolChanges:
     """Return what a change does to the tools of the graph that it is based on, which has these inputs."""
     old = [dag.nodes[name] for name in change.nodes if name in dag]
     changed = [*old, *change.new_specs.values()]
@@ -153,7 +153,7 @@ def _changed_params(old: NodeSpec, new: NodeSpec) -> set[str]:
     return {name for name in before | after if before.get(name) != after.get(name)}
 
 
-def _changed_inputs(inputs: Mapping[str, Kept], change: Changeset) -> set[str]:
+def _changed_inputs(inputs: Mapping[str, ValueRef], change: Changeset) -> set[str]:
     """Return the names of the inputs that a change sets, and of the settings that differ in a queue's `SETTINGS`."""
     names = set(change.inputs)
     if SETTINGS not in names:

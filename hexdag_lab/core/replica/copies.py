@@ -11,7 +11,7 @@ from .draft import AUTHORS, is_edit
 from .replica import Replica, Write
 
 
-class Told(NamedTuple):
+class CopyStatus(NamedTuple):
     """The last status that a copy has sent: its owner, the writes it has seen, and the time (unix milliseconds)."""
 
     by: str
@@ -38,7 +38,7 @@ class Copy(NamedTuple):
     since: int | None
 
 
-def copies(replica: Replica, told: Mapping[str, Told]) -> tuple[Copy, ...]:
+def copies(replica: Replica, told: Mapping[str, CopyStatus]) -> tuple[Copy, ...]:
     """All known copies, the most recently active first, including those that are only known from others."""
     latest: dict[str, Write] = {}
     for w in replica.log.values():
@@ -49,7 +49,7 @@ def copies(replica: Replica, told: Mapping[str, Told]) -> tuple[Copy, ...]:
     return tuple(sorted(found, key=lambda copy: (-copy.at, copy.id)))
 
 
-def _copy(replica: Replica, name: str, told: Told | None, last: Write | None) -> Copy:
+def _copy(replica: Replica, name: str, told: CopyStatus | None, last: Write | None) -> Copy:
     here = name == replica.id
     seen = replica.seen if here else replica.known(name).joined(told.seen if told else NOTHING)
     missing = [dot for dot in replica.seen.since(seen) if is_edit(dot)]
@@ -62,3 +62,6 @@ def _copy(replica: Replica, name: str, told: Told | None, last: Write | None) ->
 
 def _held_by_people(names: Iterable[str]) -> list[str]:
     return [name for name in names if not name.startswith(AUTHORS)]
+
+
+Told = CopyStatus  # its name until 0.8

@@ -15,7 +15,7 @@ from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import MOST_FILE
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.options import check_name
 from hexdag_lab.core.dag.wiring import Wire
@@ -201,7 +201,7 @@ def whole_from_data(data: Any, check: CheckWrite = check_draft) -> Replica:
             log[str(w.dot)] = w
     heard = {str(name): clock_from_data(clock) for name, clock in data["heard"].items()}
     replica = Replica(
-        str(data["id"]), seen, Overlay({key: Slot(tuple(writes)) for key, writes in slots.items()}), Overlay(log),
+        str(data["id"]), seen, LayeredMap({key: Slot(tuple(writes)) for key, writes in slots.items()}), LayeredMap(log),
         clock_from_data(data["cut"]), FrozenDict(waiting), FrozenDict(heard),
     )  # fmt: skip
     _check_whole(replica)

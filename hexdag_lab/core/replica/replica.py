@@ -27,7 +27,7 @@ from hexdag_lab.core.base.canon import digest, hash_of
 from hexdag_lab.core.base.codec import signable
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 
 from .clock import NOTHING, Clock, Dot, covers
 
@@ -126,8 +126,8 @@ class Replica(NamedTuple):
 
     id: str
     seen: Clock = Clock()
-    slots: Overlay[Slot] = Overlay({})
-    log: Overlay[Write] = Overlay({})
+    slots: LayeredMap[Slot] = LayeredMap({})
+    log: LayeredMap[Write] = LayeredMap({})
     cut: Clock = Clock()
     waiting: FrozenDict[Write] = FrozenDict()
     heard: FrozenDict[Clock] = FrozenDict()

@@ -11,13 +11,13 @@ from hexdag_lab.core.dag.changeset import Changeset
 
 from .attempt_kind import AttemptKind
 from .dry_run import DryRun
-from .files import Site
-from .items import Each
+from .files import LabLocation
+from .items import MapInstructions
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .steps import EarlierSteps
-from .value import Kept
+from .value import ValueRef
 
 AttemptId = tuple[str, str, int]
 """Identifies an attempt: run, node and fence."""
@@ -32,7 +32,7 @@ class Input(NamedTuple):
     param: str | None
     up: str
     fence: int
-    kept: Kept | None = None
+    kept: ValueRef | None = None
 
     @property
     def from_pool(self) -> bool:
@@ -67,7 +67,7 @@ class Task(NamedTuple):
     positional: tuple[str, ...] = ()
     collector: str | None = None
     files: tuple[str, ...] = ()  # those that the node declares
-    site: Site | None = None  # where the lab is; None: files are not watched
+    site: LabLocation | None = None  # where the lab is; None: files are not watched
     calls: CallSettings | None = None  # None: the defaults
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
     dry_run: DryRun | None = None  # None: its run is real
@@ -84,14 +84,14 @@ class Task(NamedTuple):
     is_exclusive: bool = False  # it holds a lease
 
     # -- A node, also in a trial or a test: how it runs
-    each: Each | None = None  # for a map
+    each: MapInstructions | None = None  # for a map
     failure: Failure | None = None  # call `on_error` with it, in place of the function
     in_notebook: bool = False  # its output is recorded for a cell
     is_source: bool = False  # its result has the cases of a queue
     group: str = ""  # for such a node, the field of a case that names its group
 
     # -- A node: what its earlier attempts have left
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     bookmark: Bookmark | None = None  # of `saved`
     decision: str | None = None
     decisions: Any = None  # FrozenDict: proposal -> its decision

@@ -20,7 +20,7 @@ from hexdag_lab.core.base.speedups import wide
 from .budget import Budget
 from .failure import Failure
 from .shards import MAX_LOSSES
-from .value import Kept
+from .value import ValueRef
 
 KILLS_WORKERS = Failure(
     "AttemptLost",
@@ -63,7 +63,7 @@ class NewCase:
     the case stands alone. A polled case has a `failure` if its group cannot be read."""
 
     key: str
-    value: Kept
+    value: ValueRef
     digest: str
     text_digest: str = ""
     group: str = ""
@@ -83,7 +83,7 @@ class StageResult:
     """
 
     kind: Literal["own", "whole", "absent", "skipped"]
-    value: Kept | None = None
+    value: ValueRef | None = None
     seconds: float = 0.0
     failure: Failure | None = None
     is_private: bool = False
@@ -143,7 +143,7 @@ class CaseRecord(NamedTuple):
 
     key: str
     number: int
-    value: Kept | None
+    value: ValueRef | None
     digest: str
     state: CaseState = "waiting"
     version: int = 0
@@ -163,8 +163,8 @@ class CaseRecord(NamedTuple):
     losses: int = 0
     replays: tuple[tuple[str, str], ...] = ()
     scopes: tuple[tuple[str, str], ...] = ()
-    page: Kept | None = None
-    large_values: tuple[Kept, ...] = ()
+    page: ValueRef | None = None
+    large_values: tuple[ValueRef, ...] = ()
     declared: FrozenDict[Fraction] = FrozenDict()
     text_digest: str = ""
     corrected: str = ""

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 
 from .cases import CaseRecord, CaseState
 from .steps import StepOutcome
-from .value import Kept
+from .value import ValueRef
 
 MAX_EARLIER = 100  #: cases
 
@@ -37,12 +37,12 @@ class ActionRecord(NamedTuple):
 class CaseContent(NamedTuple):
     """The stored values of a case that is over, and its actions."""
 
-    value: Kept | None
-    results: FrozenDict[Kept]
+    value: ValueRef | None
+    results: FrozenDict[ValueRef]
     actions: tuple[ActionRecord, ...]
 
     @property
-    def values(self) -> list[Kept]:
+    def values(self) -> list[ValueRef]:
         of_actions = (action.outcome.value for action in self.actions if action.outcome is not None)
         return list(filter(None, (self.value, *self.results.values(), *of_actions)))
 

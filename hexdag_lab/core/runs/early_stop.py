@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
 
-from .value import Kept
+from .value import ValueRef
 
 StopCause = Literal["lost", "time"]
 
@@ -23,7 +23,7 @@ class FirstFoldRule(NamedTuple):
     """
 
     kind: Literal["race", "repeat"]
-    predictions: Kept | None
+    predictions: ValueRef | None
     seconds: float | None = None
 
 

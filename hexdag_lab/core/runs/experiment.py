@@ -13,7 +13,7 @@ from .early_stop import EarlyStop
 from .files import Files
 from .run import Failure, NodeState
 from .sandbox import Denial, Measure
-from .value import Kept
+from .value import ValueRef
 
 BASELINE = "baseline"  #: the id of the experiment that changes nothing
 CONTROL = "control"  #: the id of the baseline when it runs afresh in the sandbox
@@ -45,9 +45,9 @@ class Evaluation:
     fence: int = 0
     lost: int = 0
     seconds: float = 0.0
-    result: Kept | None = None
-    preview: Kept | None = None
-    output: Kept | None = None
+    result: ValueRef | None = None
+    preview: ValueRef | None = None
+    output: ValueRef | None = None
     files: Files | None = None
     measure: Measure | None = None
     failure: Failure | None = None
@@ -94,8 +94,8 @@ class ExperimentRecord:
     seconds: float = 0.0
     node: str = ""
     failure: Failure | None = None
-    preview: Kept | None = None
-    outputs: tuple[tuple[str, Kept], ...] = ()
+    preview: ValueRef | None = None
+    outputs: tuple[tuple[str, ValueRef], ...] = ()
     metrics: FrozenDict[float] = NO_METRICS
     noise: float | None = None
     same_as: str = ""

@@ -7,7 +7,7 @@ from dataclasses import field
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.safe_text import safe
 
-from .value import Kept
+from .value import ValueRef
 
 
 @record
@@ -28,7 +28,7 @@ class Failure:
     types: tuple[str, ...] = ()
     final: bool = False
     retry_after: float | None = None
-    output: Kept | None = field(default=None, repr=False)
+    output: ValueRef | None = field(default=None, repr=False)
     notes: tuple[str, ...] = field(default=(), repr=False)
     attributes: tuple[tuple[str, str], ...] = field(default=(), repr=False)
 

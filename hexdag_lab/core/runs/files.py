@@ -54,7 +54,7 @@ class Files:
 NO_FILES = Files()
 
 
-class Site(NamedTuple):
+class LabLocation(NamedTuple):
     """Where a lab is.
 
     Attributes:
@@ -66,3 +66,6 @@ class Site(NamedTuple):
     host: str = ""
     home: str = ""
     own: tuple[str, ...] = ()
+
+
+Site = LabLocation  # its name until 0.8

@@ -8,10 +8,10 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag, Entry
 
-from .value import Kept
+from .value import ValueRef
 
 
-def taken(entry: Entry, inputs: Mapping[str, Kept]) -> list[str]:
+def taken(entry: Entry, inputs: Mapping[str, ValueRef]) -> list[str]:
     """Return the inputs that fill a node's parameters: "node.param", or "param" if nothing else fills it."""
     return list(taken_by_parameter(entry, inputs).values())
 
@@ -29,26 +29,26 @@ def taken_by_parameter(entry: Entry, inputs: Mapping[str, object]) -> dict[str, 
     return found
 
 
-def differing(old: Mapping[str, Kept], new: Mapping[str, Kept]) -> FrozenDict[Kept | None]:
+def differing(old: Mapping[str, ValueRef], new: Mapping[str, ValueRef]) -> FrozenDict[ValueRef | None]:
     """Return the inputs that have another value in `new`; None for those that it lacks."""
     return FrozenDict({name: new.get(name) for name in {*old, *new} if not _same(old.get(name), new.get(name))})
 
 
-def _same(one: Kept | None, other: Kept | None) -> bool:
+def _same(one: ValueRef | None, other: ValueRef | None) -> bool:
     """Whether two references are to one value. Earlier releases stored as one blob what now has several."""
     if one is None or other is None or one.parts == other.parts:
         return one == other
     return (one.codec, one.sha256) == (other.codec, other.sha256)
 
 
-def inputs_after(inputs: FrozenDict[Kept], change: Changeset) -> FrozenDict[Kept]:
+def inputs_after(inputs: FrozenDict[ValueRef], change: Changeset) -> FrozenDict[ValueRef]:
     """Return the inputs of a run after a change."""
     if not change.inputs:
         return inputs
     return FrozenDict({name: kept for name, kept in {**inputs, **change.inputs}.items() if kept is not None})
 
 
-def readers(dag: Dag, inputs: FrozenDict[Kept], change: Changeset) -> dict[str, str]:
+def readers(dag: Dag, inputs: FrozenDict[ValueRef], change: Changeset) -> dict[str, str]:
     """Return the nodes that take an input which a change sets or drops, each with the name of that input."""
     if not change.inputs:
         return {}

@@ -18,7 +18,7 @@ from hexdag_lab.core.base.wording import dots_more, shortened
 
 from .pacing import NodePace
 from .shards import ShardRole
-from .value import Kept
+from .value import ValueRef
 
 MAX_LINE = 400  #: characters about a failed item
 FIX_FOR_DENIED = "Correct the key, the model or the account, create the client again, and retry the run"
@@ -33,7 +33,7 @@ class ItemChoice:
     keys: tuple[str, ...] = ()
 
 
-class Each(NamedTuple):
+class MapInstructions(NamedTuple):
     """How an attempt runs the items of its map.
 
     Attributes:
@@ -61,13 +61,13 @@ class Each(NamedTuple):
     timeout: float | None = None
     is_costly: bool = False
     scope: str = ""
-    saved: tuple[Kept, ...] = ()
+    saved: tuple[ValueRef, ...] = ()
     reopened_at: int = 0
     rerun_at: FrozenDict[int] = FrozenDict()
     only: ItemChoice | None = None
     shard: ShardRole | None = None
     could_spread: bool = False
-    old_rows: tuple[Kept, ...] = ()
+    old_rows: tuple[ValueRef, ...] = ()
 
 
 @record
@@ -114,8 +114,8 @@ class ItemReport:
     done: int = 0
     rescued: int = 0
     failed: tuple[FailedItem, ...] = ()
-    outcomes: Kept | None = None
-    rows: Kept | None = None
+    outcomes: ValueRef | None = None
+    rows: ValueRef | None = None
     starts: int = 0
     unstarted: int = 0
     stops: bool = False
@@ -204,7 +204,7 @@ def _summary(total: int | None, done: int, failed: int) -> str:
 
 
 class ItemRecord(NamedTuple):
-    """What a run keeps of the items of one node. `Each` and `ItemReport` describe most fields.
+    """What a run keeps of the items of one node. `MapInstructions` and `ItemReport` describe most fields.
 
     Attributes:
         allowed: How many items the latest report was allowed to start, for when that report arrives again.
@@ -215,14 +215,14 @@ class ItemRecord(NamedTuple):
     """
 
     scope: str = ""
-    saved: tuple[Kept, ...] = ()
+    saved: tuple[ValueRef, ...] = ()
     reopened_at: int = 0
     started: int = 0
     total: int | None = None
     done: int = 0
     rescued: int = 0
     failed: tuple[FailedItem, ...] = ()
-    rows: tuple[Kept, ...] = ()
+    rows: tuple[ValueRef, ...] = ()
     unstarted: int = 0
     allowed: int = 0
     since: int = 0
@@ -230,7 +230,7 @@ class ItemRecord(NamedTuple):
     denied: int = 0
     pace: NodePace | None = None
     names_keys: bool = False
-    old_rows: tuple[Kept, ...] = ()
+    old_rows: tuple[ValueRef, ...] = ()
 
     @property
     def progress(self) -> Items:
@@ -302,7 +302,10 @@ class ItemRecord(NamedTuple):
 NO_ITEMS = ItemRecord()
 
 
-def _appended(batches: tuple[Kept, ...], batch: Kept | None) -> tuple[Kept, ...]:
+def _appended(batches: tuple[ValueRef, ...], batch: ValueRef | None) -> tuple[ValueRef, ...]:
     if batch is None:
         return batches
     return (*batches, batch)
+
+
+Each = MapInstructions  # its name until 0.8

@@ -26,7 +26,7 @@ from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
 from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
-from .value import Kept
+from .value import ValueRef
 
 FREE = Fraction(0)
 MILLION = 10**6  #: tokens that a rate is for
@@ -198,7 +198,7 @@ class CallIntent:
 class CallText:
     """Where the request and the response of a call are stored: at a position in a JSON list."""
 
-    batch: Kept
+    batch: ValueRef
     position: int = 0
 
 

@@ -16,7 +16,7 @@ from hexdag_lab.core.base.secrets import HIDDEN, has_key_or_login, is_named_secr
 from .attempt import Task
 from .settings import AssignedSetting, without_secret
 from .surroundings import Surroundings
-from .value import Kept
+from .value import ValueRef
 
 SETTINGS = "(settings)"  #: no parameter can have this name
 FIRST = ""  #: the name of the surroundings that a queue began with
@@ -27,7 +27,7 @@ _OF_THE_SESSION = re.compile(
 )
 
 
-def pin_name(inputs: Mapping[str, Kept]) -> str:
+def pin_name(inputs: Mapping[str, ValueRef]) -> str:
     """Return the name under which the surroundings of a version with these inputs are stored."""
     return inputs[SETTINGS].sha256 if SETTINGS in inputs else FIRST
 

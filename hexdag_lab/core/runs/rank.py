@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from heapq import heapify, heappop, heappush
 
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.dag import Dag
 
-Ranks = Overlay[int]
+Ranks = LayeredMap[int]
 
 
 def ranked(dag: Dag) -> Ranks:
@@ -23,7 +23,7 @@ def ranked(dag: Dag) -> Ranks:
     for wave in reversed(dag.waves):
         for name in wave:
             found[name] = _rank(dag, name, found.__getitem__)
-    return Overlay(found)
+    return LayeredMap(found)
 
 
 def rank_changes(ranks: Ranks, dag: Dag, touched: Iterable[str]) -> dict[str, int | None]:

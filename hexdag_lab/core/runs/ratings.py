@@ -8,7 +8,7 @@ from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.field_types import check_nested
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 
 ACTIONS = "actions"  #: the parameter of a test that gets the actions of a case
 UNTESTED, PASSED, FAILED, NOT_CHECKED, POSTPONED = b" +-?~"
@@ -81,7 +81,7 @@ class CheckColumn(NamedTuple):
 
     test: CheckFunction
     marks: bytes = b""
-    reasons: Overlay[str] = Overlay({})
+    reasons: LayeredMap[str] = LayeredMap({})
     is_judge: bool = False
     done_before: int = 0
 

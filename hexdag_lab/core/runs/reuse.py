@@ -15,7 +15,7 @@ from hexdag_lab.core.dag.keys import KeyedInput, action_key, spec_key
 from hexdag_lab.core.dag.node import NodeSpec
 
 from .files import Files
-from .value import Kept
+from .value import ValueRef
 
 NONE = "no cached result"
 SHORT = 16  #: hexadecimal digits of the digests of parameter values
@@ -60,8 +60,8 @@ class Made(NamedTuple):
     node: str
     version: int
     seconds: float
-    result: Kept
-    preview: Kept | None = None
+    result: ValueRef
+    preview: ValueRef | None = None
 
 
 class Found(NamedTuple):
@@ -76,7 +76,7 @@ class Found(NamedTuple):
     run: str = ""
     files: Files | None = None
     changed_file: str = ""
-    output: Kept | None = None
+    output: ValueRef | None = None
 
 
 for _kind in (KeyedInput, Part, Recipe, Made, Found):

@@ -17,7 +17,7 @@ from .items import NO_ITEMS, ItemChoice, ItemRecord
 from .model_calls import NO_CALLS, CallTotals
 from .reuse import UNUSED, Reuse
 from .shards import SHARD_FENCES, ShardTable
-from .value import Kept
+from .value import ValueRef
 
 
 @enum
@@ -93,7 +93,7 @@ class Bookmark:
 
     answered: int = 0
     proposed: int = 0
-    metrics: Kept | None = None
+    metrics: ValueRef | None = None
 
 
 @wide
@@ -139,9 +139,9 @@ class NodeRecord(NamedTuple):
     worker: str = ""
     began: float = 0.0
     seconds: float = 0.0
-    result: Kept | None = None
+    result: ValueRef | None = None
     due: float | None = None
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     waits_for: str = ""
     decision: str | None = None
     decisions: Mapping[str, str] = FrozenDict()
@@ -163,11 +163,11 @@ class NodeRecord(NamedTuple):
     chained: bool = False
     stale: str = ""
     set_by: str = ""
-    preview: Kept | None = None
+    preview: ValueRef | None = None
     bookmark: Bookmark = Bookmark()
     files: Files | None = None
     changed_file: str = ""
-    output: Kept | None = None
+    output: ValueRef | None = None
     items: ItemRecord = NO_ITEMS
     saw: int = 0
     calls: CallTotals = NO_CALLS
@@ -243,7 +243,7 @@ class Outcome:
     is 0, a value that `by` has made. `text` shows such a value as Python, unless it is JSON in the journal."""
 
     state: NodeState
-    result: Kept | None = None
+    result: ValueRef | None = None
     seconds: float = 0.0
     why: str = ""
     failure: Failure | None = None
@@ -251,10 +251,10 @@ class Outcome:
     stale: str = ""
     by: str = ""
     version: int = 0
-    preview: Kept | None = None
+    preview: ValueRef | None = None
     files: Files | None = None
     changed_file: str = ""
-    output: Kept | None = None
+    output: ValueRef | None = None
     text: str = ""
 
 
@@ -325,12 +325,12 @@ class Tried:
     why: str = ""
     inputs: tuple[tuple[str, int, str], ...] = ()
     seconds: float = 0.0
-    result: Kept | None = None
-    preview: Kept | None = None
+    result: ValueRef | None = None
+    preview: ValueRef | None = None
     failure: Failure | None = None
     sampled: bool = False
     files: Files | None = None
-    output: Kept | None = None
+    output: ValueRef | None = None
     used_dry_run: bool = False
     items: ItemChoice | None = None
 

@@ -18,7 +18,7 @@ from hexdag_lab.core.base.wording import first_few, size
 from .early_stop import FirstFoldRule
 from .metrics import Direction
 from .planners import PlannerPast
-from .value import Kept
+from .value import ValueRef
 
 MB, GB = 10**6, 10**9
 LEAST_MEMORY = 50 * MB  #: Python itself needs that much
@@ -272,7 +272,7 @@ class Measure:
     mean: float
     count: int | None = None
     index: str = ""
-    values: Kept | None = None
+    values: ValueRef | None = None
     interval: tuple[float, float] | None = None
     differing: int = 0
     rows: int | None = None
@@ -306,8 +306,8 @@ class ScoreComparison(NamedTuple):
     unanswered  how many calls of each side have failed, for which the interval must allow
     """
 
-    before: tuple[Kept, ...]
-    after: tuple[Kept, ...]
+    before: tuple[ValueRef, ...]
+    after: tuple[ValueRef, ...]
     confidence: float
     best: Direction | None = None
     by_row: bool = False
@@ -340,11 +340,11 @@ class Confined(NamedTuple):
     directory: str = ""
     files: tuple[str, ...] = ()
     preload: tuple[str, ...] = ()
-    modules: Kept | None = None
+    modules: ValueRef | None = None
     plain: bool = False
     metric: str | None = None
     paired: bool = False
-    against: Kept | None = None
+    against: ValueRef | None = None
     look: bool = False
     try_plain: bool = False
     outputs: tuple[str, ...] = ()

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.field_types import check_nested
 from hexdag_lab.core.base.frozen import FrozenDict
 
-from .value import Kept
+from .value import ValueRef
 
 MAX_ASKING = 100  #: items of a map; then no further one starts
 SHARD_FENCES = 100_000  #: that an attempt keeps below its own, for its shards
@@ -31,7 +31,7 @@ class ShardPlan:
 
     count: int
     at_once: int
-    listed: Kept
+    listed: ValueRef
 
 
 @record
@@ -87,7 +87,7 @@ class ItemLease(NamedTuple):
 class ShardRole(NamedTuple):
     """What a task of a spread map is told. `plan` is None for the shard that has to write it."""
 
-    plan: Kept | None
+    plan: ValueRef | None
     first_pass: int
     gathers: bool
 

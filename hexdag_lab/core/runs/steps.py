@@ -22,7 +22,7 @@ from hexdag_lab.core.base.wording import shortened
 
 from .correction import Correction
 from .question import Ask, Question
-from .value import Kept
+from .value import ValueRef
 
 MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
 MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
@@ -196,7 +196,7 @@ class StepOutcome:
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
-    value: Kept | None = None
+    value: ValueRef | None = None
     error: str = ""
     seconds: float = 0.0
     preview: str = ""
@@ -297,7 +297,7 @@ class EarlierSteps(NamedTuple):
     released: frozenset[str] = frozenset()
     contents: tuple[tuple[str, str], ...] = ()
     renamed: FrozenDict[str] = FrozenDict()
-    former_rows: tuple[Kept, ...] = ()
+    former_rows: tuple[ValueRef, ...] = ()
     replaced: frozenset[str] = frozenset()
 
 

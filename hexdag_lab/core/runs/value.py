@@ -1,4 +1,4 @@
-"""`Kept`: a reference to a stored value."""
+"""`ValueRef`: a reference to a stored value."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from hexdag_lab.core.base.codec import decode, encode, register
 DATA_CODECS = ("json", "json+zlib", "plain")  #: reading these runs no code, so they need no signature
 
 
-class Kept(NamedTuple):
+class ValueRef(NamedTuple):
     """A reference to an encoded result or input.
 
     codec    "json", "json+zlib", "plain" or "pickle";  size in bytes;  sha256 of the bytes, hexadecimal
@@ -35,12 +35,16 @@ class Kept(NamedTuple):
         return (self.parts or (self.sha256,)) if self.where == "blob" else ()
 
     def __repr__(self) -> str:
-        return f"<Kept {self.sha256[:12]}: {self.size:,} bytes of {self.codec}, {self.where}>"
+        return f"<ValueRef {self.sha256[:12]}: {self.size:,} bytes of {self.codec}, {self.where}>"
 
 
-def _to_data(kept: Kept) -> dict[str, Any]:
+def _to_data(ref: ValueRef) -> dict[str, Any]:
     """Empty `metrics` and `parts` are left out, because signatures cover the form that earlier releases wrote."""
-    return {"v": encode(tuple(kept) if kept.parts else kept[:-1] if kept.metrics else kept[:-2])}
+    return {"v": encode(tuple(ref) if ref.parts else ref[:-1] if ref.metrics else ref[:-2])}
 
 
-register(Kept, "Kept", _to_data, lambda data: Kept(*decode(data["v"])))
+# Journals keep the tag that it was released with.
+register(ValueRef, "Kept", _to_data, lambda data: ValueRef(*decode(data["v"])))
+
+
+Kept = ValueRef  # its name until 0.8

@@ -18,7 +18,7 @@ from hexdag_lab.core.runs.experiment import Fingerprint
 from hexdag_lab.core.runs.metrics import Direction, better
 from hexdag_lab.core.runs.model_calls import ModelRoute, dollars
 from hexdag_lab.core.runs.sandbox import UNCONFINED, Measure, Sandbox
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.advice import Reviewer
 
 from .file_plan import FilePlan
@@ -83,7 +83,7 @@ class Basis:
     spec: str
     sha256: str = ""
     attempt: tuple[int, int] = (0, 0)
-    saved: Kept | None = None
+    saved: ValueRef | None = None
     fingerprint: Fingerprint | None = None
 
 
@@ -195,9 +195,9 @@ class StudyTerms:
     old_warnings: tuple[str, ...] = field(default=(), metadata={STORED_AS: "warnings"})
     directory: str = ""
     preload: tuple[str, ...] = ()
-    names: Kept | None = None
-    modules: Kept | None = None
-    holdout_modules: Kept | None = None
+    names: ValueRef | None = None
+    modules: ValueRef | None = None
+    holdout_modules: ValueRef | None = None
     repeats: int = DEFAULT_REPEATS
     best_stated: bool = True
     holdout_best: Direction | None = None

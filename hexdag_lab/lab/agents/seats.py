@@ -19,7 +19,7 @@ from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat, weight_of
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.kernel import keep_app_globals
-from hexdag_lab.runtime.agents.agent_runner import Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal.agent_keys import Keys
 
@@ -44,7 +44,7 @@ def seated(connection: Connection, agent: Agent) -> Seat:
     keep_app_globals()
     seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
     connection.agents[agent.id] = agent
-    connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer, agent.reply))
+    connection.register(agent.id, AgentFunctions(agent.vote, agent.on_event, agent.seconds, agent.answer, agent.reply))
     if agent.experiment is not None:
         connection.run(connection.client.presence())  # while this process lives, the leader does not call it
     return seat

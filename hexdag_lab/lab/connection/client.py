@@ -8,9 +8,9 @@ from typing import Any, Protocol
 
 from hexdag_lab.core.machine.messages import Message
 from hexdag_lab.core.runs.region import Region
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
-from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner
 from hexdag_lab.runtime.artifacts.results import Tell
 from hexdag_lab.runtime.journal.store_schema import LeaderRequest
 from hexdag_lab.runtime.publish.feed import Feed
@@ -39,7 +39,7 @@ class LabClient(Protocol):
     def seqs(self) -> dict[str, int]:
         """The number of events seen here, for each active run."""
 
-    def reader(self, run: str) -> Callable[[str, int, Kept], Any]:
+    def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """A function that reads results of a run."""
 
     def workers(self) -> list[Worker]:
@@ -51,7 +51,7 @@ class LabClient(Protocol):
     def drain(self, worker: str) -> Future[Any]:
         """Stop a worker after its running nodes."""
 
-    async def register(self, agent: str, functions: Functions) -> None:
+    async def register(self, agent: str, functions: AgentFunctions) -> None:
         """Call an agent's functions in this process."""
 
     async def presence(self) -> str:

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.decide import decide
 from hexdag_lab.core.machine.effects import Reply
 from hexdag_lab.core.machine.messages import DECISIONS, Message
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.ports import Blobs, Store
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -102,13 +102,13 @@ class LeaderOptions(NamedTuple):
         return BlobPlace(self.store, self.url, self.home, self.shipping.key, self.blobs, explicit=self.explicit_blobs)
 
     @property
-    def site(self) -> Site:
+    def site(self) -> LabLocation:
         """Where the lab is, for watching the files of its nodes."""
         file, home, blobs = sqlite_path(self.url), self.home.resolve(), getattr(self.blobs, "url", "")
         own = [home] if home.name == OWN_FOLDER else [home / name for name in ("key", "keys", "blobs")]
         own += [Path(blobs.removeprefix("file://"))] if blobs.startswith("file://") else []
         own += [Path(f"{file}{ending}") for ending in ("", "-wal", "-shm", "-journal")] if file else []
-        return Site(socket.gethostname(), str(home) if file else "", tuple(map(str, own)))
+        return LabLocation(socket.gethostname(), str(home) if file else "", tuple(map(str, own)))
 
     @property
     def keeps(self) -> bool:

@@ -29,7 +29,7 @@ from hexdag_lab.lab.lazy_results import UnreadResults
 from hexdag_lab.lab.run_index import summary_of
 from hexdag_lab.lab.waiting import answer
 from hexdag_lab.ports import Store, StoreAway
-from hexdag_lab.runtime.agents.agent_runner import Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions
 from hexdag_lab.runtime.artifacts.results import Tell, being_stored
 from hexdag_lab.runtime.follower import Remote, Unanswered, sent
 from hexdag_lab.runtime.journal import store_schema
@@ -59,7 +59,7 @@ MAX_HANDOVER = 60.0  #: seconds for which a command waits while the lead changes
 SIGNINGS = 5  #: times a message is signed before it counts as refused, if other processes sign for the same agent
 
 
-class Waits(NamedTuple):
+class BallotSaved(NamedTuple):
     """The answer to a ballot that is saved in the store until its run continues."""
 
     run: str
@@ -116,7 +116,7 @@ class Connection:
         self.proposal_ids = ProposalIds()
         self.open = True
         self.closes = ExitStack()
-        self._functions: dict[str, Functions] = {}
+        self._functions: dict[str, AgentFunctions] = {}
         self._left: list[LabClient] = []
         self._changing = asyncio.Lock()  # held while the client is replaced or closed
         self._succession = Succession(self.store, owner.id, client=lambda: self.client, take_lead=self._take_lead)
@@ -281,7 +281,7 @@ class Connection:
         """Why nothing can be decided here, if this region is cut off from the store."""
         return None if self.outlook is None else self.outlook.why
 
-    def register(self, agent: str, functions: Functions) -> None:
+    def register(self, agent: str, functions: AgentFunctions) -> None:
         """Call an agent's functions in this process while it is alive, whether it leads or not."""
         self._functions[agent] = functions
         if functions.vote or functions.on_event or functions.answer or functions.reply:
@@ -306,7 +306,7 @@ class Connection:
                 signed = self._entrance.keys.signed(state, message)
                 refuse_unled(state, run, signed)
                 self.run(sent(self._entrance.store, run, signed, self._entrance.shipping.key))
-                return Waits(run)
+                return BallotSaved(run)
             self.lead_if_free()
         try:
             value = self._asked(run, message)
@@ -315,7 +315,7 @@ class Connection:
                 raise
             state = self._latest(run)
             refuse_unled(state, run, self._entrance.keys.signed(state, message))  # it may have been decided meanwhile
-            return Waits(run)
+            return BallotSaved(run)
         if not self.leads:  # the answer may be here before the journal is
             self._latest(run)
         if isinstance(message, StartRun):
@@ -460,3 +460,6 @@ class ProposalIds:
             yield found
         finally:
             self._in_use.remove(found)
+
+
+Waits = BallotSaved  # its name until 0.8

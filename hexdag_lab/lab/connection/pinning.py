@@ -9,7 +9,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.pinned import FIRST, SETTINGS, pin_name, with_secrets_of
 from hexdag_lab.core.runs.surroundings import Surroundings, lost_settings
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.settings.caches import ModuleCaches
 from hexdag_lab.pickling.settings.module_state import without
@@ -37,7 +37,7 @@ def pin_first(connection: Connection, run: str, dag: Dag) -> None:
     note_bare_digests(connection, run, dag, bare_digests(dag))
 
 
-def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> dict[str, Kept]:
+def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> dict[str, ValueRef]:
     """Return the input that gives a version with this graph the surroundings of this process; none for the first."""
     connection.surroundings.update(run)  # a new key needs no proposal
     shipping = connection.shipping

@@ -29,7 +29,7 @@ from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.replica import draft as edits
 from hexdag_lab.core.replica.clock import Dot
 from hexdag_lab.core.replica.conflicts import Intent, Resolution, choices, chosen, intents, said
-from hexdag_lab.core.replica.copies import Copy, Told, copies
+from hexdag_lab.core.replica.copies import Copy, CopyStatus, copies
 from hexdag_lab.core.replica.replica import Replica, Write
 from hexdag_lab.core.replica.view import EMPTY, Held, View, moved
 from hexdag_lab.core.runs.run import PASSED, STARTED
@@ -86,7 +86,7 @@ class SharedDraft:
         self._pinned_at = 0  #: the last event of the run up to which started nodes are fixed
         self._questions: tuple[OpenChoices, ...] = ()
         self._given: Dag | None = None  # the graph that it began with here; its code may have changed since
-        self._told: Mapping[str, Told] = {}
+        self._told: Mapping[str, CopyStatus] = {}
         self._takes_part = False  #: and tells others so; a screen that only looks does not
         self.offline = False
 
@@ -175,7 +175,7 @@ class SharedDraft:
         self._looked()
         with suppress(StoreUnavailable):
             self._told = self._link.told()
-        here = {self._replica.id: Told(name_of(self._connection.owner), self._replica.seen, _now())}
+        here = {self._replica.id: CopyStatus(name_of(self._connection.owner), self._replica.seen, _now())}
         known = copies(self._replica, {**self._told, **here})
         return known if self._takes_part else tuple(copy for copy in known if not copy.here)
 

@@ -20,7 +20,7 @@ from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.limits import MOST_FILE
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.replica.clock import Clock
-from hexdag_lab.core.replica.copies import Told
+from hexdag_lab.core.replica.copies import CopyStatus
 from hexdag_lab.core.replica.packing import (
     clock_from_data,
     from_bytes,
@@ -122,17 +122,17 @@ class DraftLink:
         """Report the writes that this copy has seen."""
         if time.monotonic() < self._told_at + (TELL_EVERY if seen == self._told else TELL_SOON):
             return
-        word = Told(by, seen, int(time.time() * 1000))
+        word = CopyStatus(by, seen, int(time.time() * 1000))
         if self._connection.in_store(lambda store: _tell(store, self._name, replica, word)):
             self._told, self._told_at = seen, time.monotonic()
 
-    def told(self) -> Mapping[str, Told]:
+    def told(self) -> Mapping[str, CopyStatus]:
         """The reports of all copies, by replica."""
         found = self._connection.in_store(lambda store: store.get(store_schema.copies(self._name)))
         return {} if found is None else _told(found.data)
 
 
-async def _tell(store: Store, name: str, replica: str, word: Told) -> bool:
+async def _tell(store: Store, name: str, replica: str, word: CopyStatus) -> bool:
     """Write a report. Returns False if other copies have changed the key each time."""
     key = store_schema.copies(name)
     for _ in range(TRIES):
@@ -145,27 +145,27 @@ async def _tell(store: Store, name: str, replica: str, word: Told) -> bool:
     return False
 
 
-def _told(data: bytes) -> dict[str, Told]:
+def _told(data: bytes) -> dict[str, CopyStatus]:
     """The content of the key; empty if it cannot be read, because all copies report again soon."""
 
-    def read(found: Any) -> dict[str, Told]:
+    def read(found: Any) -> dict[str, CopyStatus]:
         return {
-            str(id_): Told(str(by), clock_from_data(seen), moment(at))
+            str(id_): CopyStatus(str(by), clock_from_data(seen), moment(at))
             for id_, (by, seen, at) in found["copies"].items()
         }
 
     try:
-        told: dict[str, Told] = reading("what copies told", read, unpack(data))
+        told: dict[str, CopyStatus] = reading("what copies told", read, unpack(data))
     except SchemaError:
         return {}
     return told
 
 
-def _named(known: Mapping[str, Told], teller: str) -> dict[str, Told]:
+def _named(known: Mapping[str, CopyStatus], teller: str) -> dict[str, CopyStatus]:
     """The copies that stay in the list, as of the time of this report."""
     now = known[teller]
 
-    def lasts(id_: str, told: Told) -> bool:
+    def lasts(id_: str, told: CopyStatus) -> bool:
         return now.at - told.at < (REPLACED_AFTER if told.by == now.by else SILENT_FOR) or id_ == teller
 
     latest = sorted(known.items(), key=lambda one: (-one[1].at, one[0]))[:MOST_COPIES]

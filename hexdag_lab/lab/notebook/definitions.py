@@ -28,7 +28,7 @@ _BUILDS = re.compile(r"\b(Dag\.of|fork|reload)\(")
 _TOP_LEVEL = frozenset({"<module>", "<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
 
 
-class Defined(NamedTuple):
+class DefinedNode(NamedTuple):
     """A node of the notebook.
 
     Attributes:
@@ -43,11 +43,11 @@ class Defined(NamedTuple):
     by_hand: bool = False
     problem: str = ""
 
-    def is_from(self, other: Defined | None) -> bool:
+    def is_from(self, other: DefinedNode | None) -> bool:
         """Whether no cell has made the node again since `other` was found."""
         return other is not None and all(a is b for a, b in zip(self.origin, other.origin, strict=True))
 
-    def has_cell_of(self, other: Defined | None) -> bool:
+    def has_cell_of(self, other: DefinedNode | None) -> bool:
         """Whether the same execution of a cell has made both, though their function may have been edited since."""
         return other is not None and self.origin[0] is other.origin[0]
 
@@ -80,7 +80,8 @@ class Definitions:
         self._seen: set[str] = set()
         self._decorated: WeakKeyDictionary[FunctionType, Mapping[str, Any]] = WeakKeyDictionary()
         self._ideas: WeakSet[Callable[..., Any]] = WeakSet()
-        self._by_cell: dict[str, dict[str, Defined]] = {}  # for each node, what each cell made of it, the latest last
+        # for each node, what each cell made of it, the latest last
+        self._by_cell: dict[str, dict[str, DefinedNode]] = {}
         self._latest_cell = ""
         self._texts: dict[str, set[str]] = {}  # all that each cell has run
         self._with_ideas: set[str] = set()  # the cells that have defined one
@@ -113,7 +114,7 @@ class Definitions:
             cell.made.append(node)
             self._seen.add(node.name)
 
-    def scan(self) -> dict[str, Defined]:
+    def scan(self) -> dict[str, DefinedNode]:
         """Return the notebook's nodes by name. What its cell no longer defines is left out."""
         cells = list(self._cells.values())
         gone = self._seen.difference(*(cell.names for cell in cells))
@@ -122,7 +123,7 @@ class Definitions:
         held = [(name, node) for name, value in variables for node in _nodes_in(value, _DEPTH)]
         # Later ones win: a `@node` in a variable over a spec of its name, and what a cell made last over both.
         held.sort(key=lambda pair: isinstance(self._names.get(pair[0]), Node))
-        found: dict[str, Defined] = {}
+        found: dict[str, DefinedNode] = {}
         for variable, node in (*held, *(("", node) for cell in cells for node in cell.made)):
             defined = self._current(node)
             if node.name in gone or _function_name(defined.spec) in gone:
@@ -151,7 +152,7 @@ class Definitions:
         ideas = {text for key in self._with_ideas - with_nodes for text in self._texts[key]}
         return [text for text in texts if text.strip() not in ideas]
 
-    def _without_ideas(self, found: Mapping[str, Defined]) -> dict[str, Defined]:
+    def _without_ideas(self, found: Mapping[str, DefinedNode]) -> dict[str, DefinedNode]:
         """Return the nodes that are no ideas. Where an idea has taken a node's name, the earlier node counts."""
         nodes = {name: defined for name, defined in found.items() if not self._is_idea(defined.spec.fn)}
         for name, defined in nodes.items():
@@ -180,7 +181,7 @@ class Definitions:
     def _is_users(self, name: str, value: object) -> bool:
         return not name.startswith("_") and self._hidden.get(name) is not value
 
-    def _current(self, node: AnyNode) -> Defined:
+    def _current(self, node: AnyNode) -> DefinedNode:
         """Return a node with the function that the notebook has under the name of its function now."""
         spec = as_defined(node) if isinstance(node, Node) else node
         if isinstance(node, Node) and isinstance(spec.fn, FunctionType):
@@ -189,17 +190,19 @@ class Definitions:
         fn = now.__hexdag_fn__ if isinstance(now, Node) else now
         same_definition = not isinstance(fn, FunctionType) or fn.__code__ is spec.fn.__code__
         if same_definition or fn.__name__ != spec.fn.__name__:
-            return Defined(spec, (node, None))
+            return DefinedNode(spec, (node, None))
         if isinstance(node, Node) and isinstance(now, Node) and node.name != now.name:
-            return Defined(spec, (node, None))  # two functions of one name, each with its own `name=`
+            return DefinedNode(spec, (node, None))  # two functions of one name, each with its own `name=`
         try:
             if not isinstance(now, Node):
-                return Defined(spec.but(fn=fn), (node, fn))
+                return DefinedNode(spec.but(fn=fn), (node, fn))
             inherited = self._decorated.get(spec.fn, {})
             own = {key: value for key, value in spec.params.items() if key not in inherited or inherited[key] != value}
-            return Defined(variant(as_defined(now), spec.name, own).with_inputs_of(spec).after(spec.deps), (node, fn))
+            return DefinedNode(
+                variant(as_defined(now), spec.name, own).with_inputs_of(spec).after(spec.deps), (node, fn)
+            )
         except DagError as error:
-            return Defined(spec, (node, fn), problem=str(error))
+            return DefinedNode(spec, (node, fn), problem=str(error))
 
 
 _definitions: WeakKeyDictionary[InteractiveShell, Definitions] = WeakKeyDictionary()
@@ -249,3 +252,6 @@ def _nodes_in(value: object, depth: int) -> list[AnyNode]:
         return [node for item in list(items) for node in _nodes_in(item, depth - 1)]
     except RuntimeError:  # another thread changes it, so it holds data
         return []
+
+
+Defined = DefinedNode  # its name until 0.8

@@ -22,7 +22,7 @@ from hexdag_lab.core.dag.wiring import MANY, Wire, wire
 from hexdag_lab.core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.inputs import differing
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
 class GraphUpdate(NamedTuple):
@@ -51,7 +51,7 @@ def graph_update(
     state: RunState,
     defined: Iterable[NodeSpec],
     *,
-    inputs: Mapping[str, Kept],
+    inputs: Mapping[str, ValueRef],
     merged: Callable[[Divergence, NodeSpec], NodeSpec | None],
     renewed: Mapping[str, NodeSpec],
     agreed: Mapping[str, NodeSpec],

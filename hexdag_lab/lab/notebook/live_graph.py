@@ -46,7 +46,7 @@ from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.run_view import Read, RunView
 
 from .approved import borrowed, merged
-from .definitions import Defined, definitions_in
+from .definitions import DefinedNode, definitions_in
 from .earlier_prices import pass_on_prices
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
@@ -188,7 +188,7 @@ class LiveGraph(FollowingRun):
         self.held_code: dict[str, NodeSpec] = {}
         self._agreed: dict[str, NodeSpec] = {}
         old = live_graph_of(connection, run_id)
-        self.defined: dict[str, Defined] = old.defined if old else {}
+        self.defined: dict[str, DefinedNode] = old.defined if old else {}
         self.taken: TakenCells = old.taken if old else TakenCells()
         self._ever: set[str] = old._ever if old else set()  # all nodes that this kernel has defined
         self._earlier: set[str] = old._earlier if old else set(self.feed.state.dag)  # those from before this kernel
@@ -596,7 +596,7 @@ def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
     return bool(changed) and all(map(is_module_state, changed))
 
 
-def _wired_as_in(dag: Dag, cell: Defined) -> NodeSpec:
+def _wired_as_in(dag: Dag, cell: DefinedNode) -> NodeSpec:
     """Return a cell's node with the `inputs` that a proposal has given it, since a decorator cannot state them."""
     is_spec = any(isinstance(part, NodeSpec) for part in cell.origin)
     if is_spec or cell.spec.name not in dag:

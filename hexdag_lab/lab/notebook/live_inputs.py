@@ -13,7 +13,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code.identity.full_digest import FullDigest
 from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.dag.code.references import reachable
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
 MOST_VALUES = 100_000  #: that are searched for such an input
@@ -27,7 +27,7 @@ class LiveInputs:
         changed: The inputs that were changed in place.
     """
 
-    def __init__(self, given: Mapping[str, Any], keep: Callable[[Any], Kept]) -> None:
+    def __init__(self, given: Mapping[str, Any], keep: Callable[[Any], ValueRef]) -> None:
         self._given, self._keep = given, keep
         self.kept = FrozenDict({composed(name): keep(value) for name, value in given.items()})
         self.changed: set[str] = set()
@@ -43,9 +43,9 @@ class LiveInputs:
         """Note that no cell runs."""
         self._running = set()
 
-    def update(self, namespace: dict[str, Any]) -> FrozenDict[Kept]:
+    def update(self, namespace: dict[str, Any]) -> FrozenDict[ValueRef]:
         """Store the inputs that have changed, and return all. Raises `SchemaError` if one cannot be stored."""
-        named, kept, seen = set(map(id, _named(self._words, namespace))), dict[str, Kept](), {}
+        named, kept, seen = set(map(id, _named(self._words, namespace))), dict[str, ValueRef](), {}
         for given, value in list(self._given.items()):
             name = composed(given)
             old, before = self._seen.get(name, (None, b""))
@@ -56,7 +56,7 @@ class LiveInputs:
         self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
         return self.kept
 
-    def _stored(self, name: str, value: Any) -> Kept:
+    def _stored(self, name: str, value: Any) -> ValueRef:
         try:
             return self._keep(value)
         except SchemaError as error:

@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.queues.commands import STALE_GROUP
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.results import warn_user
 from hexdag_lab.runtime.artifacts.shipping import Shipping
@@ -76,6 +76,6 @@ def _warn_of_unfinished(name: str, rows: Iterable[CaseRecord]) -> None:
         warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or hexdag-lab cases --cancel", UserWarning)
 
 
-def _keep(shipping: Shipping, value: Any) -> Kept:
+def _keep(shipping: Shipping, value: Any) -> ValueRef:
     kept = shipping.keep(value)
     return kept if len(kept.inline or b"") <= MAX_INLINE else shipping.seal(as_blob(kept, shipping.blobs.put))

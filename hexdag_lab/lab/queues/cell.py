@@ -25,7 +25,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import AS_IN, Proposal, ProposalState
 from hexdag_lab.core.runs.pinned import SETTINGS
 from hexdag_lab.core.runs.run import RunStatus
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.connection.last_call import LastCall, load_last_call, note_bare_digests, save_last_call
 from hexdag_lab.lab.connection.owner_names import namespaces_of
@@ -70,7 +70,7 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     state = connection.feed(name).state
     last = load_last_call(connection, name)
     own = [proposal for proposal in state.proposals.values() if proposal.follows == CELL]
-    kept: Mapping[str, Kept] = state.inputs
+    kept: Mapping[str, ValueRef] = state.inputs
     if inputs is not None:
         kept = {key: _keep(connection, state, own, key, value) for key, value in inputs.items()}
     # A call without the graph may come from another program, whose settings are no edit.
@@ -131,7 +131,7 @@ def _is_turned_down(proposal: Proposal, last: LastCall) -> bool:
     return proposal.state is ProposalState.REJECTED and bool(proposal.ballots)  # a failed check may pass next time
 
 
-def _keep(connection: Connection, state: RunState, own: list[Proposal], name: str, value: Any) -> Kept:
+def _keep(connection: Connection, state: RunState, own: list[Proposal], name: str, value: Any) -> ValueRef:
     """Store an input, or find an equal one. The pickle of an unchanged set differs after a restart."""
     kept = connection.shipping.keep(value)
     earlier = [version.inputs.get(name) for version in reversed(state.versions)]

@@ -12,7 +12,7 @@ from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
 from hexdag_lab.core.runs.cases import CaseRecord, NewCase
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.results import warn_user
 from hexdag_lab.runtime.publish.past_cases import whole_row
 from hexdag_lab.serialization.case_keys import record_key
@@ -30,7 +30,7 @@ class KnownRecords:
 
     name: str
     queue: QueueState
-    read: Callable[[Kept], Any]
+    read: Callable[[ValueRef], Any]
 
     def warn_of_flagged(self, rows: list[CaseRecord], records: Mapping[str, Any]) -> None:
         """Names the fields that differ. Their values may be private."""

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.runs.inputs import taken
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.scores.row_hashes import Hashes, row_hashes
 from hexdag_lab.scores.row_marks import RowMarks, cells_of, text_of
 from hexdag_lab.scores.score import Score
@@ -38,7 +38,7 @@ class ScoredGraph(NamedTuple):
     score: Score
     node: str
     dag: Dag
-    inputs: Mapping[str, Kept]
+    inputs: Mapping[str, ValueRef]
     makers: Collection[str]
     read: Callable[[str], Any]
 

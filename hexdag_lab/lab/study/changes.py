@@ -25,7 +25,7 @@ from hexdag_lab.core.dag.node import part_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.evolve_studies import study_of
 from hexdag_lab.core.machine.studies.withheld import Withheld
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.source_change import TextEditor, source_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 
@@ -135,7 +135,7 @@ def withheld_in(state: RunState, shipping: Shipping) -> Withheld:
     return withheld_of(state, offered_names(shipping, study_of(state).terms.names))
 
 
-def offered_names(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:
+def offered_names(shipping: Shipping, names: ValueRef | None) -> Mapping[GlobalName, Definition]:
     """Return the owner's functions, imports and constants that a study has kept."""
     if names is None:
         return {}

@@ -12,11 +12,11 @@ from pathlib import Path
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.code.source.text_nodes import full_source
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
+from hexdag_lab.core.runs.files import NO_FILES, PATTERNS, Files, LabLocation, Stamp
 from hexdag_lab.core.runs.sandbox import Sandbox, with_reading
 from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.worker.files.stamps import Disk, is_below
-from hexdag_lab.worker.sandbox.access import Readable, lineage
+from hexdag_lab.worker.sandbox.access import ReadablePaths, lineage
 from hexdag_lab.worker.sandbox.denials import MOST_SIBLINGS, spelled
 
 MOST_NAMED = 3  #: files that a sentence lists
@@ -24,7 +24,9 @@ _OF_NAMES = ("listing", "matches")
 _SPLIT = "load the file in a node above, and pass on only the features"
 
 
-def closed_files(state: RunState, terms: StudyTerms, name: str, sandbox: Sandbox, readable: Readable) -> Iterator[str]:
+def closed_files(
+    state: RunState, terms: StudyTerms, name: str, sandbox: Sandbox, readable: ReadablePaths
+) -> Iterator[str]:
     """Warn if a node in which changed code runs has read files that the sandbox does not allow."""
     closed = [path for path in _needed(state, name) if not (readable.covers(path) or readable.hides(path))]
     labels = {os.path.realpath(path) for path in _labels(state, terms)} if closed else set()
@@ -35,7 +37,7 @@ def closed_files(state: RunState, terms: StudyTerms, name: str, sandbox: Sandbox
         yield f"{name} reads {_some(names)}, which changed code cannot access. The labels come from there, so {_SPLIT}."
 
 
-def open_labels(state: RunState, terms: StudyTerms, readable: Readable) -> Iterator[str]:
+def open_labels(state: RunState, terms: StudyTerms, readable: ReadablePaths) -> Iterator[str]:
     """Warn if the sandbox allows a file of the labels."""
     paths = [path for path in _labels(state, terms) if readable.covers(path)]
     if not paths:
@@ -67,7 +69,7 @@ def _labels(state: RunState, terms: StudyTerms) -> list[str]:
 def _members(files: Files, stamp: Stamp) -> list[str]:
     """The files that a stamp covers. It may be of a pattern, or of a name that the code only mentions."""
     folder = glob.escape(files.folder) if stamp.kind in PATTERNS else files.folder
-    members = Disk(Site()).members(os.path.normpath(Path(folder, stamp.path)), stamp.kind)
+    members = Disk(LabLocation()).members(os.path.normpath(Path(folder, stamp.path)), stamp.kind)
     return [path for path, _ in members if Path(path).is_file()]
 
 

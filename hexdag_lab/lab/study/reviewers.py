@@ -10,7 +10,7 @@ from hexdag_lab.core.votes.advice import Reviewer
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.lab.agents.seats import stored_function
 from hexdag_lab.lab.connection.connection import Connection
-from hexdag_lab.runtime.agents.agent_runner import Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions
 
 
 def check_reviewers(given: Iterable[Agent | str] | Agent | None) -> tuple[Agent | str, ...]:
@@ -39,6 +39,6 @@ def enlist_reviewer(connection: Connection, study: str, reviewer: Agent | str) -
     # Under an id of its own, so that it shares neither functions nor limits with a member of the same name.
     id_ = f"{reviewer.id} (reviewer of {study})"
     votes = stored_function(reviewer.vote, reviewer.id, connection.shipping)
-    connection.register(id_, Functions(vote=reviewer.vote, seconds=reviewer.seconds))
+    connection.register(id_, AgentFunctions(vote=reviewer.vote, seconds=reviewer.seconds))
     seat = Seat(id_, votes=votes, seconds=reviewer.seconds, desk=connection.client.desk_id)
     return Reviewer(reviewer.id, float(reviewer.trust), seat)

@@ -37,7 +37,7 @@ from hexdag_lab.core.machine.studies.scope import chain, unfit_graph
 from hexdag_lab.core.machine.studies.withheld import Withheld
 from hexdag_lab.core.runs.metrics import Direction, better, direction_of, named_direction
 from hexdag_lab.core.runs.sandbox import Measure, Sandbox
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyCalls, StudyTerms, study_id
 from hexdag_lab.lab.connection.connection import Connection
@@ -45,7 +45,7 @@ from hexdag_lab.lab.file_check import checked_state
 from hexdag_lab.lab.results import remake_lost
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization import values
-from hexdag_lab.worker.sandbox.access import Readable
+from hexdag_lab.worker.sandbox.access import ReadablePaths
 
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .built_in import BuiltInExperiments
@@ -196,7 +196,7 @@ def _with_warnings(
     view: RunView,
     terms: StudyTerms,
     held_out: Measure | None,
-    readable: Readable | None,
+    readable: ReadablePaths | None,
     *,
     is_assumed: bool,
 ) -> StudyTerms:
@@ -295,7 +295,7 @@ def _saved(
     return state, basis
 
 
-def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> StudyTerms:
+def _with_cuts(view: RunView, terms: StudyTerms, readable: ReadablePaths | None) -> StudyTerms:
     """Find out whether the objective is isolated, and whether changed code can read the files of the labels."""
     state, cuts, plain = view.state, list[str](), set[str]()
     for judge in filter(None, (terms.objective, terms.holdout_node)):
@@ -317,12 +317,12 @@ def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> S
     return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), found=tuple(findings))
 
 
-def _readable(terms: StudyTerms) -> Readable | None:
+def _readable(terms: StudyTerms) -> ReadablePaths | None:
     """The files that experiments can read, as their sandbox resolves them; None if they have none."""
-    return None if terms.sandbox is None else Readable.of(terms.sandbox.read, terms.directory)
+    return None if terms.sandbox is None else ReadablePaths.of(terms.sandbox.read, terms.directory)
 
 
-def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
+def _also_readable(terms: StudyTerms, readable: ReadablePaths) -> Iterator[str]:
     """Name what experiments can read although `Sandbox.read` does not name it."""
     here = Path(terms.directory)
     own = []
@@ -360,7 +360,7 @@ def _notes_on_agents(connection: Connection, state: RunState, terms: StudyTerms)
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
 
 
-def _notes_on_sandbox(state: RunState, terms: StudyTerms, readable: Readable | None) -> Iterator[str]:
+def _notes_on_sandbox(state: RunState, terms: StudyTerms, readable: ReadablePaths | None) -> Iterator[str]:
     if readable is not None:
         yield from _also_readable(terms, readable)
     if terms.sandbox is not None:
@@ -369,7 +369,7 @@ def _notes_on_sandbox(state: RunState, terms: StudyTerms, readable: Readable | N
             yield "No GPU was found on this machine, and no worker offers one."
 
 
-def _lacking(view: RunView, terms: StudyTerms, name: str, readable: Readable | None) -> Iterator[str]:
+def _lacking(view: RunView, terms: StudyTerms, name: str, readable: ReadablePaths | None) -> Iterator[str]:
     """Warn if a node needs a worker, GPU or file that experiments lack, or if it exposes a secret to them."""
     state = view.state
     spec, files, sandbox = state.dag.nodes[name], state.nodes[name].files, terms.sandbox
@@ -436,7 +436,7 @@ def _names(offered: list[Definition]) -> Mapping[str, Any]:
     return table.to_data()
 
 
-def _stored(connection: Connection, data: Mapping[str, Any]) -> Kept | None:
+def _stored(connection: Connection, data: Mapping[str, Any]) -> ValueRef | None:
     """Put plain data into the blob store, so that the terms stay small."""
     if not data:
         return None

@@ -28,13 +28,13 @@ class BrokerClient(NamedTuple):
     item_id: str = ""
     failures: int = 0
 
-    def begin(self, request: ModelRequest) -> _BrokerTicket | None:
+    def begin(self, request: ModelRequest) -> _BrokerHandle | None:
         if request.is_in_process:  # it needs no network, and costs nothing
             return None
         ours, theirs = socket.socketpair()
         with theirs:
             socket.send_fds(self.door, [b"c"], [theirs.fileno()])
-        return _BrokerTicket(self, BrokerLine(ours), request)
+        return _BrokerHandle(self, BrokerLine(ours), request)
 
     @property
     def refusal(self) -> str:
@@ -47,7 +47,7 @@ class BrokerClient(NamedTuple):
         print(text, file=sys.stderr)
 
 
-class _BrokerTicket:
+class _BrokerHandle:
     def __init__(self, client: BrokerClient, line: BrokerLine, request: ModelRequest) -> None:
         self._line, self._has_ended = line, False
         self._thread = ThreadPoolExecutor(1, "hexdag-broker")  # an async caller must not block on the line

@@ -253,9 +253,9 @@ def _respond(line: BrokerLine, response: MadeResponse) -> None:
 
 def _let_send(line: BrokerLine, request: ModelRequest, scope: Recorder) -> None:
     """Count a call that the sandbox sends with the user's own client."""
-    ticket = scope.begin(request)
-    assert ticket is not None  # only a fork gets none, and the broker runs in the worker itself
-    if (made := wait(ticket.decision)) is not None:
+    handle = scope.begin(request)
+    assert handle is not None  # only a fork gets none, and the broker runs in the worker itself
+    if (made := wait(handle.decision)) is not None:
         _respond(line, made)
         return
     end = CallEnd(None, "lost")
@@ -263,7 +263,7 @@ def _let_send(line: BrokerLine, request: ModelRequest, scope: Recorder) -> None:
         line.send({"send": True})
         end = _end_of(request, line.receive_head(), line.receive())
     finally:
-        wait(ticket.end(end))
+        wait(handle.end(end))
     line.send(b"")
 
 

@@ -24,7 +24,7 @@ from hexdag_lab.model_calls.receipts import BYTES_IN_TOKEN, name_for_journal
 from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, MadeResponse, RetriesStopped, detached
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import read_response
-from hexdag_lab.support.step_tickets import Activity
+from hexdag_lab.support.step_handles import StepTracker
 
 from .limits import read_refusal
 from .queue import MAX_SILENCE, QueuedCall, SendQueue
@@ -40,7 +40,7 @@ SendOrder = Literal["send", "give up"] | MadeResponse
 class PacedCall(QueuedCall):
     """One call of a map. Its caller uses the methods. `sent_at` is when it was last sent, on the monotonic clock."""
 
-    def __init__(self, pacer: AttemptPacer, id_: str, request: ModelRequest, scope: Activity) -> None:
+    def __init__(self, pacer: AttemptPacer, id_: str, request: ModelRequest, scope: StepTracker) -> None:
         super().__init__(size=0)
         self._pacer, self.request, self.scope = pacer, request, scope
         self.id = id_
@@ -81,8 +81,8 @@ class PacedCall(QueuedCall):
             self._pacer.drop(self)
 
 
-class PaceableTicket:
-    """A ticket that has `paced` if its call belongs to a map."""
+class PaceableHandle:
+    """A call's handle that has `paced` if its call belongs to a map."""
 
     paced: PacedCall | None = None
 
@@ -98,7 +98,7 @@ class PacedAttempt(Protocol):
     def waits_in_place(self) -> bool:
         """Whether its items must not start again, because they may have acted."""
 
-    def why_stopped(self, scope: Activity) -> str:
+    def why_stopped(self, scope: StepTracker) -> str:
         """Return why a scope may send nothing any more; empty if it may."""
 
 
@@ -224,3 +224,6 @@ def _release(call: PacedCall, order: SendOrder | RetriesStopped) -> None:
         call.order.set_exception(order)
     else:
         call.order.set_result(order)
+
+
+PaceableTicket = PaceableHandle  # its name until 0.8

@@ -28,7 +28,7 @@ from hexdag_lab.core.runs.settings import SettingPlace
 
 from . import effects
 from .call_state import SETTER
-from .effects import CALLED, COMPUTED, Chain, CodeEffects
+from .effects import CALLED, COMPUTED, CodeEffects, VariablePath
 from .library_globals import home_of, is_vendored
 from .origins import NameOrigins, absolute_place, is_cached_result
 from .setters import effect_of
@@ -194,7 +194,7 @@ class Assignments:
             if function.changes or function.functions or function.setups or function.setters:
                 self._search(function, self._enter(function, scope), _NOBODY)
 
-    def _note_change(self, chain: Chain, scope: _SettingsScope, runner: str) -> None:
+    def _note_change(self, chain: VariablePath, scope: _SettingsScope, runner: str) -> None:
         place = self._place_of(chain, scope)
         if place is None or not place.path or self._is_internal(place, chain, scope, runner):
             return
@@ -203,16 +203,16 @@ class Assignments:
         elif place.module not in self._own:  # the plain state of those travels anyway
             self._note(place, runner).is_call = True
 
-    def _computed_changes(self, body: CodeEffects, scope: _SettingsScope) -> Iterator[Chain]:
+    def _computed_changes(self, body: CodeEffects, scope: _SettingsScope) -> Iterator[VariablePath]:
         """For `setattr(owner, name, …)`, try the words of its statement. If none fits, the name is `COMPUTED`."""
         for owner, statement in body.computed:
             if place := self._place_of(owner._replace(in_place=True), scope):
                 words = _words_of(statement, scope.names)
                 if all(value_at(place.below(word)) is MISSING for word in words):
                     words.append(COMPUTED)
-                yield from (Chain(owner.root, (*owner.path, word)) for word in words)
+                yield from (VariablePath(owner.root, (*owner.path, word)) for word in words)
 
-    def _note_setter(self, call: Chain, scope: _SettingsScope) -> None:
+    def _note_setter(self, call: VariablePath, scope: _SettingsScope) -> None:
         """Note a call that a worker may make, and has to undo for the next run."""
         place = self._place_of(call, scope)
         if place is None or place.package in sys.stdlib_module_names:
@@ -221,7 +221,7 @@ class Assignments:
             self._setters.append(place)
             self._n_findings += 1
 
-    def _is_internal(self, place: SettingPlace, chain: Chain, scope: _SettingsScope, runner: str) -> bool:
+    def _is_internal(self, place: SettingPlace, chain: VariablePath, scope: _SettingsScope, runner: str) -> bool:
         """Whether a module only builds itself, or fills a cache of its own."""
         if place.module != scope.names.get("__name__"):
             return False
@@ -244,7 +244,7 @@ class Assignments:
             assignment.importers.add(runner)
         return assignment
 
-    def _follow(self, call: Chain, scope: _SettingsScope, runner: str, methods: Collection[str] = ()) -> None:
+    def _follow(self, call: VariablePath, scope: _SettingsScope, runner: str, methods: Collection[str] = ()) -> None:
         """Search a function of the user's, or note one that configures a library.
 
         If it is a class, `methods` are those that the same code may call on the new object."""
@@ -252,7 +252,7 @@ class Assignments:
             return
         if CALLED in call.path:
             index = call.path.index(CALLED)
-            if getter := self._locate(Chain(call.root, call.path[:index]), scope):
+            if getter := self._locate(VariablePath(call.root, call.path[:index]), scope):
                 self._note_cached_setter(getter.below(*call.path[index:]), scope, runner)
             return
         place = self._locate(call, scope)
@@ -275,7 +275,7 @@ class Assignments:
             self._add_call(function, owner, arguments, runner)
         elif not is_vendored(str(function.__module__)):
             variables = [name for name, value in scope.names.copy().items() if type(value) is function]
-            instances = [self._locate(Chain(name), scope) for name in variables[:MAX_INSTANCES]]
+            instances = [self._locate(VariablePath(name), scope) for name in variables[:MAX_INSTANCES]]
             for name, instance in product(("__init__", "__post_init__", *sorted(methods)), instances or [None]):
                 if type(method := inspect.getattr_static(function, name, None)) is FunctionType:
                     given = arguments if name == "__init__" else {}
@@ -289,7 +289,7 @@ class Assignments:
         if any(_only_assigns(inspect.getattr_static(kind, call.name, None)) for kind in classes):
             self._note(call, runner)
 
-    def _note_library_call(self, place: SettingPlace, call: Chain, runner: str) -> None:
+    def _note_library_call(self, place: SettingPlace, call: VariablePath, runner: str) -> None:
         """Note where a call has put its settings, or else the call itself, of which a worker warns."""
         if _configures(place):
             entries = dict.fromkeys(_entries_for(value_at(place), call.keywords), False)
@@ -302,7 +302,7 @@ class Assignments:
         if not entries:
             self._note(place, runner).is_call = True
 
-    def _argument_place(self, argument: Chain, scope: _SettingsScope) -> SettingPlace | None:
+    def _argument_place(self, argument: VariablePath, scope: _SettingsScope) -> SettingPlace | None:
         """Return the place of a module, or of something in a library. The user's own objects are mostly data."""
         place = self._place_of(argument, scope)
         if place is None or argument.in_place or len(place.path) > MAX_ARGUMENT_DEPTH:
@@ -330,11 +330,11 @@ class Assignments:
                     if place := arguments.get(name) or arguments.get(position):
                         self._called.append((code, each.__globals__, runner, (name, place)))
 
-    def _place_of(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
+    def _place_of(self, chain: VariablePath, scope: _SettingsScope) -> SettingPlace | None:
         place = self._locate(chain, scope)
         return None if place is None or place.package in _WITHOUT_SETTINGS else place
 
-    def _locate(self, chain: Chain, scope: _SettingsScope) -> SettingPlace | None:
+    def _locate(self, chain: VariablePath, scope: _SettingsScope) -> SettingPlace | None:
         """Like `_place_of`, but also for an object of the script or notebook, which may hold a library."""
         if chain.root in scope.local:
             start = scope.local[chain.root]

@@ -24,7 +24,7 @@ _REPORTS = ("print", "debug", "info", "warning")
 _MUTATING = re.compile(r"add|append|clear|discard|extend|insert|pop|remove|setdefault|update")
 
 
-class Chain(NamedTuple):
+class VariablePath(NamedTuple):
     """A variable and a path from it. `in_place`: the container at its end is changed.
 
     `keywords` are those of a call that has no other arguments. `arguments` are by position or keyword."""
@@ -33,15 +33,15 @@ class Chain(NamedTuple):
     path: tuple[PathStep, ...] = ()
     in_place: bool = False
     keywords: tuple[str | None, ...] = ()
-    arguments: tuple[tuple[int | str | None, Chain], ...] = ()
+    arguments: tuple[tuple[int | str | None, VariablePath], ...] = ()
     is_given: bool = False  #: whether a function assigns one of its arguments to this global
 
 
-def _chain(node: ast.AST, *, with_arguments: bool = False) -> Chain | None:
+def _chain(node: ast.AST, *, with_arguments: bool = False) -> VariablePath | None:
     step: PathStep | None
     match node:
         case ast.Name(name):
-            return Chain(name)
+            return VariablePath(name)
         case ast.Attribute(owner, attribute):
             step = attribute
         case ast.Subscript(owner, ast.Constant(str() | int() as key)):
@@ -49,7 +49,7 @@ def _chain(node: ast.AST, *, with_arguments: bool = False) -> Chain | None:
         case ast.Subscript(owner):
             step = None
         case ast.Call(called, [ast.Constant(str(module))]) if _last_name(called) == "import_module":
-            return Chain(MODULE + module)
+            return VariablePath(MODULE + module)
         case ast.Call(owner, positional, keywords) if with_arguments or not (positional or keywords):
             step = CALLED
         case _:
@@ -81,17 +81,17 @@ class CodeEffects:
 
     def __init__(self, statements: Iterable[ast.stmt], arguments: ast.arguments | None = None, name: str = "") -> None:
         self.name = name
-        self.changes: list[Chain] = []
-        self.calls: list[Chain] = []
-        self.setups: list[Chain] = []
-        self.computed: list[tuple[Chain, ast.stmt]] = []
+        self.changes: list[VariablePath] = []
+        self.calls: list[VariablePath] = []
+        self.setups: list[VariablePath] = []
+        self.computed: list[tuple[VariablePath, ast.stmt]] = []
         self.executed: list[ast.stmt] = []
         self.imports: dict[str, SettingPlace] = {}
-        self.aliases: dict[str, Chain] = {}
+        self.aliases: dict[str, VariablePath] = {}
         self.methods: set[str] = set()
         self.functions: list[CodeEffects] = []
         self.bound: set[str] = set()
-        self.returns: set[Chain | None] = set()
+        self.returns: set[VariablePath | None] = set()
         self._stands_for: dict[str, tuple[ast.Name, list[ast.expr]]] = {}
         self._binders: dict[str, ast.stmt] = {}
         self._global: set[str] = set()
@@ -105,7 +105,7 @@ class CodeEffects:
         parameters = _parameters(arguments) if arguments else set[str]()
         given = {name for name, value in self.aliases.items() if value.root in parameters}
         self.changes += [
-            Chain(name, is_given=name in given) for name in sorted((self._global & self.bound) - self._counted)
+            VariablePath(name, is_given=name in given) for name in sorted((self._global & self.bound) - self._counted)
         ]
         self.setters = list(filter(_is_setter, self.calls))
         self.local = (self.bound | parameters) - self._global if arguments else set[str]()
@@ -185,7 +185,7 @@ class CodeEffects:
                 self.changes.append(chain._replace(in_place=True))
             case ast.AugAssign(ast.Name(name)):
                 self._counted.add(name)
-                self.changes.append(Chain(name, in_place=True))
+                self.changes.append(VariablePath(name, in_place=True))
             case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():  # as in `@registry.register`
                 self.calls += [chain for chain in map(_chain, node.decorator_list) if chain and chain.path]
             case ast.Call(called, positional, keywords) if chain := _chain(called):
@@ -193,15 +193,15 @@ class CodeEffects:
                 self.calls.append(chain._replace(keywords=names, arguments=tuple(_arguments_of(node))))
                 if isinstance(called, ast.Attribute) and _MUTATING.fullmatch(called.attr):
                     path = chain.path if chain.in_place else chain.path[:-1]
-                    self.changes.append(Chain(chain.root, path, in_place=True))
+                    self.changes.append(VariablePath(chain.root, path, in_place=True))
 
 
-def _patched_by(patcher: ast.expr) -> Chain | None:
+def _patched_by(patcher: ast.expr) -> VariablePath | None:
     """Return what a `mock.patch`, `patch.object` or `patch.dict` changes."""
     match patcher:
         case ast.Call(called, [ast.Constant(str(target)), *_]) if _last_name(called) == "patch":
             module, *path = target.split(".")
-            return Chain(MODULE + module, tuple(path))
+            return VariablePath(MODULE + module, tuple(path))
         case ast.Call(ast.Attribute(called, "object"), [owner, ast.Constant(str(name)), *_]) if (
             _last_name(called) == "patch"
         ):
@@ -212,12 +212,12 @@ def _patched_by(patcher: ast.expr) -> Chain | None:
     return None
 
 
-def _is_setter(call: Chain) -> bool:
+def _is_setter(call: VariablePath) -> bool:
     name = call.path[-1] if call.path else call.root
     return not call.in_place and SETTER.fullmatch(str(name)) is not None
 
 
-def _arguments_of(call: ast.Call) -> Iterator[tuple[int | str | None, Chain]]:
+def _arguments_of(call: ast.Call) -> Iterator[tuple[int | str | None, VariablePath]]:
     for position, value in enumerate(call.args):
         if chain := _chain(value):
             yield position, chain
@@ -318,3 +318,6 @@ def _last_name(node: ast.AST) -> str:
         case ast.Name(name) | ast.Attribute(attr=name) | ast.Subscript(slice=ast.Constant(str(name))):
             return name
     return ""
+
+
+Chain = VariablePath  # its name until 0.8

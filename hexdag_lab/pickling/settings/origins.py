@@ -15,7 +15,7 @@ from hexdag_lab.core.dag.code.own_code import THIS
 from hexdag_lab.core.runs.settings import PathStep, SettingPlace
 
 from . import effects
-from .effects import CALLED, COMPUTED, MODULE, Chain
+from .effects import CALLED, COMPUTED, MODULE, VariablePath
 from .library_globals import home_of, is_library
 from .values import CONTAINERS, MISSING, SCALARS, attributes_of, read, value_at
 
@@ -27,7 +27,7 @@ class NameOrigins:
 
     def __init__(self, own: Mapping[str, ModuleType]) -> None:
         self._own = own
-        self._bindings: dict[int, tuple[dict[str, SettingPlace], dict[str, Chain]]] = {}
+        self._bindings: dict[int, tuple[dict[str, SettingPlace], dict[str, VariablePath]]] = {}
         self._library_globals: dict[int, dict[int, SettingPlace]] = {}
 
     def of(self, name: str, names: dict[str, Any], *, follows_alias: bool = True) -> SettingPlace | None:
@@ -77,10 +77,10 @@ class NameOrigins:
             }
         return self._library_globals[id(names)]
 
-    def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, SettingPlace], dict[str, Chain]]:
+    def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, SettingPlace], dict[str, VariablePath]]:
         if id(names) not in self._bindings:
             imports: dict[str, SettingPlace] = {}
-            aliases: dict[str, Chain] = {}
+            aliases: dict[str, VariablePath] = {}
             for text in texts_of(names):
                 body = effects.of_text(text, names.get("__name__") == "__main__")
                 imports |= {name: absolute_place(place, names) for name, place in body.imports.items()}
@@ -101,9 +101,9 @@ def _behind_getter(place: SettingPlace) -> SettingPlace:
     body = effects.of_function(getter.__code__)
     rest = place.path[index + 1 :]
     match list(body.returns):
-        case [Chain("self" | "cls", path, in_place=False)]:
+        case [VariablePath("self" | "cls", path, in_place=False)]:
             return SettingPlace(place.module, (*place.path[: index - 1], *path, *rest))
-        case [Chain(root, path, in_place)] if root in getter.__globals__ and root not in body.local:
+        case [VariablePath(root, path, in_place)] if root in getter.__globals__ and root not in body.local:
             if in_place or path in (("get", CALLED), ("setdefault", CALLED)):  # the text does not tell which entry
                 is_registry = isinstance(getter.__globals__[root], dict) and is_library(place.module)
                 return SettingPlace(place.module, (*place.path[:index], COMPUTED)) if is_registry else place

@@ -14,7 +14,7 @@ from hexdag_lab.core.runs.settings import SettingPlace
 
 from . import effects
 from .call_state import SETTER
-from .effects import CALLED, Chain
+from .effects import CALLED, VariablePath
 from .values import CONTAINERS, attributes_of, is_plain, value_at
 
 MAX_HELPER_DEPTH = 2
@@ -67,7 +67,7 @@ class SetterEffect:
             if call.root in roots:
                 self._follow(roots[call.root].below(*call.path), depth)
 
-    def _note(self, change: Chain, root: SettingPlace | None) -> None:
+    def _note(self, change: VariablePath, root: SettingPlace | None) -> None:
         if root is None or CALLED in change.path or _is_foreign_module(root, self._package):
             self._only_assigns = False
         else:

@@ -39,7 +39,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, Request
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.model_calls import CallIntent
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import ANSWER_SECONDS, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from hexdag_lab.pickling.ship import parameters_of
@@ -61,7 +61,7 @@ POLL_INTERVAL = 0.5  #: seconds between two checks whether another desk is alive
 AT_ONCE = 8  #: agents that are called at the same time; one that exceeds its timeout no longer counts
 
 
-class Functions(NamedTuple):
+class AgentFunctions(NamedTuple):
     """The functions of an agent; None for those that it lacks. `seconds`: its timeout; None: the default."""
 
     vote: Callable[..., Any] | None = None
@@ -150,15 +150,15 @@ class AgentRunner:
 
     def __init__(self, door: Door, shipping: Shipping, id_: str = "") -> None:
         self._door, self._shipping, self.id = door, shipping, id_
-        self._functions: dict[str, Functions] = {}
+        self._functions: dict[str, AgentFunctions] = {}
         self.catalog = Catalog()
-        self._shipped: dict[tuple[Any, ...], Functions] = {}
+        self._shipped: dict[tuple[Any, ...], AgentFunctions] = {}
         self._places = asyncio.Semaphore(AT_ONCE)
         self._queues: dict[tuple[str, str], deque[Any]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._writes = WriteGate()
 
-    def register(self, agent: str, functions: Functions) -> None:
+    def register(self, agent: str, functions: AgentFunctions) -> None:
         """These are the functions of an agent in this process."""
         self._functions[agent] = functions
 
@@ -168,23 +168,23 @@ class AgentRunner:
         own = [seat for seat in state.seats.values() if seat.desk == self.id]
         return tuple(seat.id for seat in own if seat.hooks is not None and self._of(seat).on_event is None)
 
-    def _of(self, seat: Seat | None) -> Functions:
+    def _of(self, seat: Seat | None) -> AgentFunctions:
         """The functions of a seat: those that were registered in this process, or else the shipped ones."""
         if seat is None:
-            return Functions()
+            return AgentFunctions()
         if seat.desk == self.id and seat.id in self._functions:
             return self._functions[seat.id]
         key = (seat.votes, seat.hooks, seat.seconds, seat.answers, seat.replies)
         if key not in self._shipped:
             loaded = [self._loaded(reference) for reference in (seat.votes, seat.hooks, seat.answers, seat.replies)]
-            self._shipped[key] = Functions(loaded[0], loaded[1], seat.seconds, loaded[2], loaded[3])
+            self._shipped[key] = AgentFunctions(loaded[0], loaded[1], seat.seconds, loaded[2], loaded[3])
         return self._shipped[key]
 
     def _seat(self, run: str, agent: str) -> Seat | None:
         state = self._door.view(run).state
         return state.seats.get(agent) or reviewer_seats(state).get(agent)
 
-    async def _ours(self, run: str, agent: str, answered: Callable[[RunState], bool]) -> Functions | None:
+    async def _ours(self, run: str, agent: str, answered: Callable[[RunState], bool]) -> AgentFunctions | None:
         """An agent's functions, if they have to be called here. None: another desk has, while this one waited."""
         while (seat := self._seat(run, agent)) is not None and seat.desk != self.id:
             if answered(self._door.view(run).state):
@@ -256,8 +256,8 @@ class AgentRunner:
         def reserve(intent: CallIntent) -> Future[Any]:
             return self._door.command(run, ms.ReserveCall(time.time(), intent))
 
-        def store(texts: bytes) -> Kept:
-            return Kept("json", len(texts), self._writes.put(self._shipping.blobs, texts), where="blob")
+        def store(texts: bytes) -> ValueRef:
+            return ValueRef("json", len(texts), self._writes.put(self._shipping.blobs, texts), where="blob")
 
         link = AgentLink(agent, reserve, store)
         return Context(agent, view, proposal, self.catalog, called, link=link, shipping=self._shipping)
@@ -317,7 +317,7 @@ class AgentRunner:
             failure = encodable(_text(error))
         self._door.put(run, ms.Replied(time.time(), agent, id_, words, failure))  # ignored after its proposal
 
-    async def _call_reply(self, own: Functions, turn: AgentTurn, view: RunView) -> Changeset | str:
+    async def _call_reply(self, own: AgentFunctions, turn: AgentTurn, view: RunView) -> Changeset | str:
         if own.reply is None:
             raise _Silent(NOT_HERE)
         replaced = view.state.proposals.get(turn.proposal)
@@ -386,7 +386,7 @@ class AgentRunner:
                 self._door.put(run, ms.HooksReturned(time.time(), agent, seen.upto, seen.failure, seen.broke))
         del self._queues[run, agent]
 
-    async def _show_past(self, run: str, agent: str, own: Functions, upto: int) -> _Seen:
+    async def _show_past(self, run: str, agent: str, own: AgentFunctions, upto: int) -> _Seen:
         """Show an agent the events before it joined: one by one, or as one list if its function takes that."""
 
         state = self._door.view(run).state
@@ -403,7 +403,7 @@ class AgentRunner:
         return seen
 
     async def _show_one(
-        self, run: str, agent: str, own: Functions, event: AnyEvent, past: Sequence[AnyEvent] = ()
+        self, run: str, agent: str, own: AgentFunctions, event: AnyEvent, past: Sequence[AnyEvent] = ()
     ) -> _Seen:
         """Show an event to an agent, and propose its answer. `past`: the event is from before the agent joined."""
         view = self._door.view(run).seen_by(agent)
@@ -542,3 +542,6 @@ async def _once_there(ask: Callable[[], Awaitable[T]]) -> T:
 
 async def _awaited(value: Any) -> Any:
     return await value
+
+
+Functions = AgentFunctions  # its name until 0.8

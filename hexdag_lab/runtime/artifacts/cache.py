@@ -14,7 +14,7 @@ from typing import Any
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine.effects import Index
 from hexdag_lab.core.machine.events import NodeKept, NodeSucceeded
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.reuse import Found, Made, Recipe
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import store_schema
@@ -54,7 +54,7 @@ def entries(run: str, started: float, index: Index) -> dict[str, bytes]:
 class Cache:
     """Reads the entries that `entries` has created."""
 
-    def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: Site) -> None:
+    def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: LabLocation) -> None:
         self._store, self._journal, self._shipping, self._site = store, journal, shipping, site
 
     async def find(self, node: str, key: str, first: str = "", *, folder: str = "") -> Found:

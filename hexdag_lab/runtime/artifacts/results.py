@@ -1,7 +1,7 @@
 """Reads the results of this process's runs, from the blob store or from the memory of workers.
 
-Other processes cannot access the pool, so a result must be stored before they can read it. `Kept` in a run's state says
-where a result is.
+Other processes cannot access the pool, so a result must be stored before they can read it. `ValueRef` in a run's state
+says where a result is.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.messages import ResultKept
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import AttemptId
 from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.ports import Pool, Writing
 from hexdag_lab.runtime.thread import submitted
 from hexdag_lab.serialization.preview import awaited_for
@@ -43,10 +43,10 @@ class Results:
         self._pool, self._shipping, self._loop, self._state = pool, shipping, loop, state
         self._ended: Exception | None = None
 
-    def reader(self, run: str) -> Callable[[str, int, Kept], Any]:
+    def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """A function that reads results of a run. Call it from any thread except that of the event loop."""
 
-        def read(node: str, fence: int, kept: Kept) -> Any:
+        def read(node: str, fence: int, kept: ValueRef) -> Any:
             if kept.where == "pool":
                 try:
                     return self._in_pool(run, node, fence)
@@ -109,7 +109,7 @@ class Results:
         self._ended = why
 
 
-def kept_by_now(state: RunState, node: str, fence: int) -> Kept | None:
+def kept_by_now(state: RunState, node: str, fence: int) -> ValueRef | None:
     """The stored result of an attempt; None while it is only in the pool."""
     for nodes in (*(version.nodes for version in state.versions), state.gone, state.nodes):
         rec = nodes.get(node)

@@ -1,4 +1,4 @@
-"""Prepares functions and values for workers: code becomes a signed reference to a blob, a value becomes `Kept`."""
+"""Prepares functions and values for workers: code becomes a signed reference to a blob, and a value a `ValueRef`."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current, live_parts
 from hexdag_lab.core.machine.execution.pruning import PRUNED
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.node_prompts import strings_in
 from hexdag_lab.core.votes.policies.custom import named, own_parts
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.pickling.encrypted_code import from_blob, to_blob, with_key, without_key
 from hexdag_lab.pickling.ship import (
-    Loaded,
+    LoadedCode,
     classes_of,
     facts_in,
     is_packed,
@@ -283,7 +283,7 @@ class Shipping:
         """Store a plain function, such as an agent's, and return a signed reference."""
         return self._put(pack_value(fn, what))
 
-    def node_code(self, spec: NodeSpec) -> Loaded:
+    def node_code(self, spec: NodeSpec) -> LoadedCode:
         """A node's function and models, loaded from its stored code."""
         return load(self.code(spec.blob or ""), (spec.blob or "").partition(".")[0])
 
@@ -315,27 +315,27 @@ class Shipping:
 
     # -- values
 
-    def keep(self, value: Any) -> Kept:
+    def keep(self, value: Any) -> ValueRef:
         """Sign a value. A large one is written to the blob store."""
         return self.key.value(stored.keep(value, self.blobs.put))
 
-    def seal(self, kept: Kept) -> Kept:
+    def seal(self, ref: ValueRef) -> ValueRef:
         """Sign a value from one of the lab's workers."""
-        return self.key.value(kept)
+        return self.key.value(ref)
 
-    def renew(self, kept: Kept) -> bool:
+    def renew(self, ref: ValueRef) -> bool:
         """Whether a stored value still exists. If so, no collection deletes it before a journal can name it."""
         renew = self.blobs.renew if isinstance(self.blobs, FileBlobs) else self.blobs.has
-        return kept.inline is not None or (kept.where == "blob" and all(map(renew, kept.blobs)))
+        return ref.inline is not None or (ref.where == "blob" and all(map(renew, ref.blobs)))
 
-    def read(self, kept: Kept, what: str = "this value") -> Any:
+    def read(self, ref: ValueRef, what: str = "this value") -> Any:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""
-        if kept.where == PRUNED:
+        if ref.where == PRUNED:
             fix = "run.revert(to=…) or run.fork(version=…) recomputes it"
             raise error_with_fix(NotFinished, f"{what} was pruned", rule="pruned-result", fix=fix)
-        self.key.check_value(kept, what)
+        self.key.check_value(ref, what)
         try:
-            return stored.read(kept, self.blobs.get)
+            return stored.read(ref, self.blobs.get)
         except SchemaError as error:
             raise SchemaError(f"{what}: {error}") from error
 

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from hexdag_lab.core.base.encoding import text_of
 from hexdag_lab.core.base.errors import NotAllowed, SchemaError
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 
 NONCE_BYTES = 12
 
@@ -88,15 +88,15 @@ class HmacKey:
             )
         return digest
 
-    def value(self, kept: Kept) -> Kept:
+    def value(self, ref: ValueRef) -> ValueRef:
         """Sign a value if it is a pickle. A value that is only in the pool has no hash yet, and is not signed."""
-        if kept.codec in DATA_CODECS or kept.where == "pool":
-            return kept
-        return kept._replace(mac=self.mac("value", _signed(kept)))
+        if ref.codec in DATA_CODECS or ref.where == "pool":
+            return ref
+        return ref._replace(mac=self.mac("value", _signed(ref)))
 
-    def check_value(self, kept: Kept, what: str = "this value") -> None:
+    def check_value(self, ref: ValueRef, what: str = "this value") -> None:
         """Raises `NotAllowed` if this value is a pickle that is not signed with this key."""
-        if kept.codec not in DATA_CODECS and not self.good(kept.mac, "value", _signed(kept)):
+        if ref.codec not in DATA_CODECS and not self.good(ref.mac, "value", _signed(ref)):
             raise NotAllowed(
                 f"{what} is a pickle that is not signed with the lab's key, so it is not read",
                 rule="unsigned-value",
@@ -104,8 +104,8 @@ class HmacKey:
             )
 
 
-def _signed(kept: Kept) -> str:
-    return "".join((kept.codec, kept.sha256, *kept.parts))
+def _signed(ref: ValueRef) -> str:
+    return "".join((ref.codec, ref.sha256, *ref.parts))
 
 
 def secret_of(path: Path, what: str) -> bytes:

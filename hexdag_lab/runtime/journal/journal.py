@@ -147,7 +147,7 @@ class Journal:
 
     # -- events and states
 
-    async def state(self, run: str) -> tuple[RunState, Past]:
+    async def state(self, run: str) -> tuple[RunState, EventHistory]:
         """A run's state and its events. Raises `Damaged` if a row is missing, misplaced or unreadable."""
         saved = (await self.archive(run)).archive.saved
         state = await self._snapshot(run, saved) if saved is not None else RunState()
@@ -158,9 +158,9 @@ class Journal:
         def read() -> list[AnyEvent]:
             return submitted(self.events(run, unread), loop).result()
 
-        return state, Past(events, unread, read)
+        return state, EventHistory(events, unread, read)
 
-    async def has(self, run: str, past: Past) -> bool:
+    async def has(self, run: str, past: EventHistory) -> bool:
         """Whether the journal has these events, by the last one: a store can come back from a backup. Also false if a
         snapshot has all of them, which is read as quickly."""
         if past.unread == len(past):
@@ -266,13 +266,13 @@ def summary(state: RunState) -> dict[str, Any]:
     return found
 
 
-# -- `Past` is the list of a run's events. Events from before a snapshot are read from the journal only when they are
-# needed.
+# -- `EventHistory` is the list of a run's events. Events from before a snapshot are read from the journal only when
+# they are needed.
 
 ReadEvents = Callable[[], Sequence[AnyEvent]]
 
 
-class Past(Sequence[AnyEvent]):
+class EventHistory(Sequence[AnyEvent]):
     """Events in order, starting with seq 1. `read` returns the first `unread` ones. It is called once, on the thread
     that needs them, and does not block threads that add events."""
 
@@ -310,9 +310,9 @@ class Past(Sequence[AnyEvent]):
     def __iter__(self) -> Iterator[AnyEvent]:
         return iter(self[:])
 
-    def first(self, count: int) -> Past:
+    def first(self, count: int) -> EventHistory:
         """Return the first events, without reading them yet."""
-        return Past(unread=min(count, len(self)), read=lambda: self[:count])
+        return EventHistory(unread=min(count, len(self)), read=lambda: self[:count])
 
     def _between(self, start: int, stop: int) -> list[AnyEvent]:
         events = list(self._read_older()[start:stop]) if start < self._first else []
@@ -327,3 +327,6 @@ class Past(Sequence[AnyEvent]):
             if self.unread and self._read is not None:
                 self._older, self.unread = self._read(), 0
         return self._older
+
+
+Past = EventHistory  # its name until 0.8

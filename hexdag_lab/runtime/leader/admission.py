@@ -28,13 +28,15 @@ from hexdag_lab.runtime.journal.agent_keys import Keys, admitted
 from hexdag_lab.worker.context import CodeBlob
 from hexdag_lab.worker.failures import with_sources
 
-from .inbox import Item
+from .inbox import InboxItem
 
 LATEST = 1e11  #: unix seconds. The time of a run never goes back, and it must stay a valid date
 _log = logging.getLogger(__name__)
 
 
-def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, keys: Keys) -> ms.Message | Refused:
+def admit(
+    message: ms.Message, item: InboxItem, state: RunState, shipping: Shipping, keys: Keys
+) -> ms.Message | Refused:
     """A message for a run as the core is to see it, or the `Refused` that its sender gets.
 
     Raises `SchemaError` if a field has a value of the wrong type."""
@@ -76,7 +78,7 @@ def _sealed(end: StepEnd, shipping: Shipping) -> StepEnd:
     return replace(end, outcome=replace(end.outcome, value=shipping.seal(end.outcome.value)))
 
 
-def _signed(message: Signable, state: RunState, item: Item, keys: Keys) -> ms.Message | Refused:
+def _signed(message: Signable, state: RunState, item: InboxItem, keys: Keys) -> ms.Message | Refused:
     """The message as its agent has signed it: here, if it comes from here, or where it comes from."""
     try:
         ours = message if item.command else keys.signed(state, message)
@@ -93,12 +95,12 @@ class ProposedCode:
 
     def __init__(
         self, store: Callable[[bytes], Any], begin: Callable[[Coroutine[Any, Any, None]], Any],
-        put_back: Callable[[list[Item]], None],
+        put_back: Callable[[list[InboxItem]], None],
     ) -> None:  # fmt: skip
         self._store, self._begin, self._put_back = store, begin, put_back
-        self._waiting: dict[str, list[Item]] = {}
+        self._waiting: dict[str, list[InboxItem]] = {}
 
-    def passed(self, items: list[Item]) -> list[Item]:
+    def passed(self, items: list[InboxItem]) -> list[InboxItem]:
         """The items that can be decided now. Starts to store the code among the others."""
         ready = []
         for item in items:
@@ -119,13 +121,13 @@ class ProposedCode:
         self._put_back([_dated_now(item) for item in self._waiting.pop(run)])
 
 
-def _dated_now(item: Item) -> Item:
+def _dated_now(item: InboxItem) -> InboxItem:
     """A blob that is newer than the last row with its name counts as written again, and would not be freed."""
     if isinstance(item.message, ms.Succeeded):
         return item._replace(message=replace(item.message, at=time.time()))
     return item
 
 
-def _is_report(item: Item) -> bool:
+def _is_report(item: InboxItem) -> bool:
     """Whether a message is neither a command nor a ballot."""
     return item.reply is None and not item.command and not isinstance(item.message, ms.CastBallot)

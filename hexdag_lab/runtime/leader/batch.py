@@ -26,7 +26,7 @@ from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.journal.journal import summary
 from hexdag_lab.worker.failures import message_of
 
-from .inbox import Item
+from .inbox import InboxItem
 
 #: after these events, the outcomes of a run are saved, because the next run starts with them
 ENDS = (ev.RunFinished, ev.ProposalJudged)
@@ -44,7 +44,7 @@ class Batch:
         sign: Sign = unsigned,
     ) -> None:
         self._before, self._least, self._sign = states, least, sign
-        self.sent: list[Item] = []  #: messages from one run to another, which are not decided yet
+        self.sent: list[InboxItem] = []  #: messages from one run to another, which are not decided yet
         self.states: dict[str, RunState] = {}
         self.touched: dict[str, None] = {}
         self.started: list[str] = []
@@ -53,7 +53,7 @@ class Batch:
         self.links: dict[str, hash_chain.Link] = {}
         self._effects: dict[str, list[ef.Effect]] = {}
         self._forget: dict[str, list[tuple[str, int]]] = {}
-        self.replies: list[tuple[Item, Any]] = []
+        self.replies: list[tuple[InboxItem, Any]] = []
         self.found: dict[str, bytes | None] = {}
         self.offset = 0
 
@@ -61,7 +61,7 @@ class Batch:
         """A run as it would be after the decisions so far."""
         return self.states.get(run) or self._before.get(run) or RunState()
 
-    def apply(self, run: str, message: Message, item: Item | None) -> None:
+    def apply(self, run: str, message: Message, item: InboxItem | None) -> None:
         """Decide a message; `item` gets the answer."""
         before = self.state(run)
         state, events, effects = apply(before, message, self._least(run, before), self._sign)
@@ -79,7 +79,7 @@ class Batch:
                 if item is not None:
                     self.replies.append((item, effect.value))
             elif isinstance(effect, ef.Send):
-                self.sent.append(Item(effect.run, effect.message))
+                self.sent.append(InboxItem(effect.run, effect.message))
             elif isinstance(effect, ef.Index):
                 self.found |= cache.entries(run, state.versions[0].at, effect)
             elif isinstance(effect, ef.Forget):

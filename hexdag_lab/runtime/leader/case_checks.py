@@ -19,7 +19,7 @@ from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants
 from hexdag_lab.core.runs.ratings import POSTPONED, UNTESTED, CaseCheck, CheckColumn, CheckFunction
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.past_cases import whole_case
 from hexdag_lab.runtime.thread import on_thread
@@ -145,7 +145,7 @@ def grading_context(state: RunState, shipping: Shipping, send: SendCommand) -> G
 
     link = LabLink(
         report,
-        store=lambda texts: Kept("json", len(texts), shipping.blobs.put(texts), where="blob"),
+        store=lambda texts: ValueRef("json", len(texts), shipping.blobs.put(texts), where="blob"),
         fetch=lambda batch: shipping.blobs.get(batch.sha256),
         complain=partial(_log.info, "%s"),
         show=lambda call, text: None,

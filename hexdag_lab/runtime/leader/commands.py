@@ -28,7 +28,7 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import values_of
 from hexdag_lab.worker.sandbox.confine import obstacle
 
-from .inbox import Item
+from .inbox import InboxItem
 
 AGAIN = 1.0  #: seconds until an inbox that could not be read is tried again
 PAGE = 1000  #: commands that are read at a time; the inbox is cleaned when it has this many decided ones
@@ -44,7 +44,7 @@ class Consumer:
     `known`: whether the controller has a run; `wanted`: called for a run that it does not have"""
 
     def __init__(
-        self, store: Store, shipping: Shipping, put: Callable[[Item], None], known: Callable[[str], bool],
+        self, store: Store, shipping: Shipping, put: Callable[[InboxItem], None], known: Callable[[str], bool],
         wanted: Callable[[str], None] = lambda run: None,
     ) -> None:  # fmt: skip
         self._store, self._shipping, self._put, self._known, self._wanted = store, shipping, put, known, wanted
@@ -98,19 +98,19 @@ class Consumer:
             self._skip(command.run, seq)
             self._wanted(command.run)
             return  # it counts when a process continues that run: see `waiting`
-        self._put(Item(command.run, command.message, command=command.id, offset=seq))
+        self._put(InboxItem(command.run, command.message, command=command.id, offset=seq))
 
     def _skip(self, run: str, seq: int) -> None:
         self._skipped.setdefault(run, []).append(seq)
 
-    async def waiting(self, run: str) -> list[Item]:
+    async def waiting(self, run: str) -> list[InboxItem]:
         """The commands for a run that came while nobody led it."""
         found = []
         for seq in self._skipped.get(run, ()):
             for row in await self._store.read(store_schema.INBOX, seq - 1, 1):
                 if row.seq == seq and not (await self._answered([row]))[0]:
                     command = store_schema.unpack_command(row.data, self._shipping.key)
-                    found.append(Item(run, command.message, command=command.id))
+                    found.append(InboxItem(run, command.message, command=command.id))
         self._skipped.pop(run, None)
         return found
 
@@ -164,7 +164,7 @@ class Consumer:
 
 
 async def serve(
-    item: Item, pool: Pool, results: Results, put: Callable[[Item], None], tell: Callable[[], Awaitable[Any]]
+    item: InboxItem, pool: Pool, results: Results, put: Callable[[InboxItem], None], tell: Callable[[], Awaitable[Any]]
 ) -> None:
     """Execute the command, and put its answer into the inbox, after the events to journal.
 
@@ -176,7 +176,7 @@ async def serve(
             if isinstance(kept, Refused):
                 answer = kept
             else:
-                put(Item(item.run, kept))
+                put(InboxItem(item.run, kept))
         case store_schema.Drain(worker):
             try:
                 await drained(pool, worker)

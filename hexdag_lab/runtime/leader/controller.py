@@ -22,13 +22,13 @@ from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.surroundings import RunNotice
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.ports import Pool, Regional, Store, StoreFull, writes_results
-from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Door, Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner, Door
 from hexdag_lab.runtime.agents.stored_catalog import load_catalog
 from hexdag_lab.runtime.artifacts.cache import Cache
 from hexdag_lab.runtime.artifacts.results import Results, Tell, previews_made
@@ -52,8 +52,8 @@ from .case_checks import keep_checked
 from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
 from .housekeeping import Housekeeping
-from .inbox import Inbox, Item, Timers, settle
-from .leader_lease import GuardFailed, Lead, keep_health, tell_health
+from .inbox import Inbox, InboxItem, Timers, settle
+from .leader_lease import GuardFailed, LeaderLease, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
 from .paces import LabPaces
@@ -75,11 +75,11 @@ class Controller:
 
     def __init__(
         self, store: Store, pool: Pool, shipping: Shipping, owner_id: str, keys: Keys | None = None,
-        ttl: float | None = None, *, site: Site, discard: DiscardBlobs | None = None,
+        ttl: float | None = None, *, site: LabLocation, discard: DiscardBlobs | None = None,
     ) -> None:  # fmt: skip
         self._store, self._pool, self._shipping, self._keys = store, pool, shipping, keys or Keys()
         self._journal = Journal(store, shipping.blobs, shipping.key)
-        self._lead = Lead(store, owner_id, ttl)
+        self._lead = LeaderLease(store, owner_id, ttl)
         self._site, self._discard = site, discard
         self._runs = LedRuns()
         self._timers = Timers()
@@ -88,7 +88,7 @@ class Controller:
         self._surroundings = RunSurroundings(store, pool, shipping.key)
         self._unanswered: set[Future[Any]] = set()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._postponed: list[Item] = []  # the messages whose commit a full store has refused
+        self._postponed: list[InboxItem] = []  # the messages whose commit a full store has refused
         self._full = False
         self._closing = False
         self._census: RegionReporter | None = None
@@ -190,7 +190,7 @@ class Controller:
         assert self.broken is not None
         return self.broken
 
-    async def register(self, agent: str, functions: Functions) -> None:
+    async def register(self, agent: str, functions: AgentFunctions) -> None:
         """Call these functions for an agent of this process."""
         self.desk.register(agent, functions)
 
@@ -252,14 +252,14 @@ class Controller:
 
     def put(self, run: str, message: ms.Message | Note | Notes) -> None:
         """Send the controller a message about a run ("": all runs). Call it from any thread; it returns immediately."""
-        self._inbox.put(Item(run, message))
+        self._inbox.put(InboxItem(run, message))
 
     def command(self, run: str, message: ms.Message | store_schema.LeaderRequest) -> Future[Any]:
         """Send a command. The future gets the answer: a value or a `Refused`."""
         reply: Future[Any] = Future()
         self._unanswered.add(reply)
         reply.add_done_callback(self._unanswered.discard)
-        self._inbox.put(Item(run, message, reply))
+        self._inbox.put(InboxItem(run, message, reply))
         if self.broken is not None:
             self._refuse_all()
         return reply
@@ -277,7 +277,7 @@ class Controller:
         feed = self.feed(run)
         return RunView(feed.state, self.reader(run), measured=feed.measured)
 
-    def reader(self, run: str) -> Callable[[str, int, Kept], Any]:
+    def reader(self, run: str) -> Callable[[str, int, ValueRef], Any]:
         """A function that reads results of a run. Call it from any thread but the controller's own."""
         return self._results.reader(run)
 
@@ -335,7 +335,7 @@ class Controller:
         """Another process has sent a command for a run that is not led here."""
         self._task(self._loader.adopt_resting(run, self._lead.owner))
 
-    async def _free_disk(self, item: Item, request: store_schema.PruneRun | store_schema.DeleteRun) -> None:
+    async def _free_disk(self, item: InboxItem, request: store_schema.PruneRun | store_schema.DeleteRun) -> None:
         """Prune or delete a run, and answer the request."""
         run, work = item.run, Housekeeping(self._store, self._shipping, self._lead)
         try:
@@ -378,7 +378,7 @@ class Controller:
                 return self.fail(error)
         return None
 
-    async def _next_items(self) -> list[Item]:
+    async def _next_items(self) -> list[InboxItem]:
         postponed, self._postponed = self._postponed, []
         if postponed:
             await asyncio.sleep(ROOM_INTERVAL)
@@ -391,7 +391,7 @@ class Controller:
         slept = self._sleep.take_news(self._runs.live)  # first, or a study would find that its time is over
         return slept + postponed + self._schemas.let_through(self._code.passed(items)) + ticks
 
-    def _unhurried(self, items: list[Item]) -> bool:
+    def _unhurried(self, items: list[InboxItem]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few
         milliseconds later there are more such reports, and one commit has them all."""
         if not items or not all(map(_is_progress, items)):
@@ -399,7 +399,7 @@ class Controller:
         states = [self._runs.states[run] for run in {item.run for item in items} if self.has(run)]
         return all(state.outstanding - len(items) > state.slots for state in states)
 
-    async def _step(self, items: list[Item], error: SchemaError | None = None) -> None:
+    async def _step(self, items: list[InboxItem], error: SchemaError | None = None) -> None:
         """Decide all messages, journal in one commit, then publish and act. With an `error`, reject them instead."""
         batch = self._decided(self._runs.spread(items), error)
         try:
@@ -420,7 +420,7 @@ class Controller:
         else:
             await self._done(batch)
 
-    def _postpone(self, items: list[Item], full: StoreFull) -> None:
+    def _postpone(self, items: list[InboxItem], full: StoreFull) -> None:
         """The store has no room. Callers in this process get the error; all other messages are decided again later."""
         if not self._full:
             _log.warning("runs are waiting, and will resume when their store has room: %s", full)
@@ -456,21 +456,21 @@ class Controller:
             self._sections.follow(run, state)
             self._schemas.prepare(state, events)
 
-    def _lost_section(self, key: str) -> list[Item]:
+    def _lost_section(self, key: str) -> list[InboxItem]:
         now = time.time()
         return [
-            Item(run, ms.LeaseLost(now, node, claim.seq))
+            InboxItem(run, ms.LeaseLost(now, node, claim.seq))
             for run, state in self._runs.live.items()
             for node, claim in claims_of(state, key)
         ]
 
-    def _decided(self, items: list[Item], error: SchemaError | None) -> Batch:
+    def _decided(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
         batch = Batch(self._runs.states, self._timers.least, self._shipping.seal)
         for item in items:
             if (failed := error or self._try_to_decide(batch, item)) is not None:
                 batch.replies.append((item, failed))
                 if (other := substitute(item.message, failed)) is not None:
-                    self._try_to_decide(batch, Item(item.run, other))
+                    self._try_to_decide(batch, InboxItem(item.run, other))
             batch.offset = max(batch.offset, item.offset)
         while batch.sent or batch.touched:
             while batch.sent:
@@ -487,7 +487,7 @@ class Controller:
             _log.exception("run %s: what to do next could not be decided", run)
         batch.touched.pop(run, None)
 
-    def _try_to_decide(self, batch: Batch, item: Item) -> Exception | None:
+    def _try_to_decide(self, batch: Batch, item: InboxItem) -> Exception | None:
         """Decide a message, or return the error that prevents it. No message may stop the controller."""
         try:
             self._decide(batch, item)
@@ -497,7 +497,7 @@ class Controller:
             return error
         return None
 
-    def _decide(self, batch: Batch, item: Item) -> None:
+    def _decide(self, batch: Batch, item: InboxItem) -> None:
         message = item.message
         match message:
             case Note() | Notes():
@@ -581,22 +581,22 @@ class Controller:
         self._consumer.offset = max(self._consumer.offset, batch.offset)
         self._runs.links |= batch.links
 
-    def _answer(self, item: Item, value: Any) -> None:
+    def _answer(self, item: InboxItem, value: Any) -> None:
         settle(item.reply, value)
         late = isinstance(item.message, ms.DECISIONS) and isinstance(value, AlreadyDecided)  # others were quicker
         if isinstance(value, Refused) and item.reply is None and not item.command and not late:
             _log.warning("run %s: %s was refused: %s", item.run, type(item.message).__name__, value)
 
 
-def _is_journaled(item: Item) -> bool:
+def _is_journaled(item: InboxItem) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
 
 
-def _has_tick(items: list[Item], run: str) -> bool:
+def _has_tick(items: list[InboxItem], run: str) -> bool:
     return any(item.run == run and isinstance(item.message, ms.Tick) for item in items)
 
 
-def _is_progress(item: Item) -> bool:
+def _is_progress(item: InboxItem) -> bool:
     """Whether this only reports normal progress of a run."""
     return isinstance(item.message, (ms.Started, ms.Succeeded))

@@ -23,7 +23,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord
 from hexdag_lab.core.runs.earlier import EarlierRecord
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.model_calls import Grants
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.steps import StepGrant
@@ -57,7 +57,7 @@ class EffectHandlers:
         shipping: Shipping,
         cache: Cache,
         put: Callable[[str, Any], None],
-        site: Site,
+        site: LabLocation,
         surroundings: RunSurroundings,
         discard: DiscardBlobs | None = None,
     ) -> None:

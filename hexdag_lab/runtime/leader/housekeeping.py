@@ -28,8 +28,8 @@ from hexdag_lab.runtime.journal.run_list import Deletion, deletions, listed_runs
 
 from .batch import Batch
 from .commands import KEYS
-from .inbox import Item
-from .leader_lease import Lead, briefly
+from .inbox import InboxItem
+from .leader_lease import LeaderLease, briefly
 
 PER_COMMIT = KEYS - 1  #: keys that are deleted at a time, beside the leader's mark
 
@@ -37,7 +37,7 @@ PER_COMMIT = KEYS - 1  #: keys that are deleted at a time, beside the leader's m
 class Housekeeping:
     """Changes runs that no controller has loaded. `lead` must be held."""
 
-    def __init__(self, store: Store, shipping: Shipping, lead: Lead) -> None:
+    def __init__(self, store: Store, shipping: Shipping, lead: LeaderLease) -> None:
         self._store, self._shipping, self._lead = store, shipping, lead
         self._journal = Journal(store, shipping.blobs, shipping.key)
 
@@ -48,7 +48,7 @@ class Housekeeping:
             return await no_such_run(self._store, run)
         state, _ = await self._journal.state(run)
         batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep, request.study_data)
-        batch.apply(run, message, Item(run, message))
+        batch.apply(run, message, InboxItem(run, message))
         if batch.events:
             link = continued(run, await last_link(self._store, run, state.seq), state.seq)
             last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run

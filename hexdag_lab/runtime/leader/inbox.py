@@ -20,7 +20,7 @@ from hexdag_lab.runtime.thread import set_within
 from hexdag_lab.worker.context import Note, Notes
 
 
-class Item(NamedTuple):
+class InboxItem(NamedTuple):
     """A message for a run ("" for all runs). `reply` gets the answer of a local command; `command` and `offset` are
     the id and the place in the store's inbox of a command that came from another process."""
 
@@ -36,18 +36,18 @@ class Inbox:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
-        self._items: deque[Item] = deque()
+        self._items: deque[InboxItem] = deque()
         self._there = asyncio.Event()
         self._woken = False  # since the last time that there was nothing: each wake costs the loop a system call
-        self._patient: Callable[[Item], bool] = _none  # which items can wait: while the loop lingers, some
+        self._patient: Callable[[InboxItem], bool] = _none  # which items can wait: while the loop lingers, some
 
-    def put(self, item: Item) -> None:
+    def put(self, item: InboxItem) -> None:
         """Add an item: from any thread; returns at once."""
         self._items.append(item)
         if not self._woken and not self._patient(item):
             self.wake()
 
-    def put_back(self, items: list[Item]) -> None:
+    def put_back(self, items: list[InboxItem]) -> None:
         """Add items before all others; call it on the loop only."""
         self._items.extendleft(reversed(items))
         self.wake()
@@ -61,7 +61,7 @@ class Inbox:
         with suppress(RuntimeError):  # the loop is closed, so nobody takes messages any more
             self._loop.call_soon_threadsafe(self._there.set)
 
-    async def take(self, timeout: float | None) -> list[Item]:
+    async def take(self, timeout: float | None) -> list[InboxItem]:
         """All current items, or those that arrive within `timeout` seconds; may be empty."""
         if not self._items:
             self._woken = False  # the order matters: later puts wake the loop, earlier ones are seen below
@@ -70,7 +70,7 @@ class Inbox:
                 return []
         return self.drain()
 
-    async def linger(self, seconds: float, patient: Callable[[Item], bool]) -> list[Item]:
+    async def linger(self, seconds: float, patient: Callable[[InboxItem], bool]) -> list[InboxItem]:
         """All items that come within `seconds`, or up to the first that cannot wait; only that one wakes the loop."""
         self._patient, self._woken = patient, False
         self._there.clear()
@@ -82,7 +82,7 @@ class Inbox:
             self._patient = _none  # the order matters: later puts wake the loop, earlier ones are drained below
         return found + self.drain()
 
-    def drain(self) -> list[Item]:
+    def drain(self) -> list[InboxItem]:
         """All current items. Call it from any thread."""
         taken = []
         with suppress(IndexError):
@@ -91,7 +91,7 @@ class Inbox:
         return taken
 
 
-def _none(item: Item) -> bool:
+def _none(item: InboxItem) -> bool:
     return False
 
 
@@ -130,7 +130,7 @@ class Timers:
         first = min((self._wait(run, state) for run, state in led.items()), default=inf)
         return None if first == inf else min(max(0.0, first), MAX_WAIT)
 
-    def ticks(self, led: Mapping[str, RunState]) -> list[Item]:
+    def ticks(self, led: Mapping[str, RunState]) -> list[InboxItem]:
         """The ticks that are due now."""
         late = [run for run, state in led.items() if self._wait(run, state) <= 0]
         self._ticked |= dict.fromkeys(late, time.monotonic())
@@ -139,7 +139,7 @@ class Timers:
             state = led[run]
             now = max(time.time(), self.least(run, state))
             self._known[run] = state, state.next_due(now)  # in case this tick changes nothing
-            ticks.append(Item(run, ms.Tick(now)))
+            ticks.append(InboxItem(run, ms.Tick(now)))
         return ticks
 
     def least(self, run: str, state: RunState) -> float:
@@ -168,3 +168,6 @@ class Timers:
             return inf
         pause = self._ticked.get(run, -inf) + TICK_EVERY - time.monotonic()
         return max(due - max(time.time(), self.least(run, state)), pause)
+
+
+Item = InboxItem  # its name until 0.8

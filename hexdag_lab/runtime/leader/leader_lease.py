@@ -1,4 +1,4 @@
-"""`Lead`: the right of one process to lead a lab. It is a lease in the store, and every commit is fenced with it.
+"""`LeaderLease`: one process's right to lead a lab. It is kept in the store, and every commit is fenced with it.
 
 Each commit also writes a mark, "owner token number", guarded by the revision of the previous mark. The mark answers two
 questions. After a lost answer: was the commit done? So the leader can wait for an unreachable store, and nothing is
@@ -67,7 +67,7 @@ class GuardFailed(Exception):
         self.key = key
 
 
-class Lead:
+class LeaderLease:
     """The lease on the lead, for one owner; it outlives a silent one by `ttl` seconds."""
 
     def __init__(self, store: Store, owner: str, ttl: float | None = None) -> None:
@@ -192,9 +192,9 @@ class Lead:
 
 
 @asynccontextmanager
-async def briefly(store: Store, owner: str) -> AsyncIterator[Lead | None]:
+async def briefly(store: Store, owner: str) -> AsyncIterator[LeaderLease | None]:
     """Hold the lead during the block, without a controller. Gives None if another process leads."""
-    lead = Lead(store, owner)
+    lead = LeaderLease(store, owner)
     if not await lead.take():
         yield None
         return
@@ -302,3 +302,6 @@ async def tell_health(store: Store, rows: Sequence[Worker], lease: Lease | None)
 async def health(store: Store) -> list[Worker]:
     """The workers of the leader; none if there is no leader, or a new one has not written them yet."""
     return await said_by_leader(store, store_schema.WORKERS)
+
+
+Lead = LeaderLease  # its name until 0.8

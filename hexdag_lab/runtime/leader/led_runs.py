@@ -24,13 +24,13 @@ from hexdag_lab.runtime.agents.agent_runner import AgentRunner
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hash_chain import Link, continued, last_link
-from hexdag_lab.runtime.journal.journal import Damaged, Journal, Past
+from hexdag_lab.runtime.journal.journal import Damaged, EventHistory, Journal
 from hexdag_lab.runtime.journal.run_list import check_not_being_deleted
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.node_output import Log, kept_log
 
 from .commands import AGAIN, Consumer
-from .inbox import Inbox, Item
+from .inbox import Inbox, InboxItem
 
 _log = logging.getLogger(__name__)
 
@@ -102,7 +102,7 @@ class LedRuns:
         """The output of the nodes of live runs."""
         return {run: self.feed(run).log for run in sorted(self._live)}
 
-    def spread(self, items: list[Item]) -> list[Item]:
+    def spread(self, items: list[InboxItem]) -> list[InboxItem]:
         """Turn each message for all runs into one for each live run."""
         spread = []
         for item in items:
@@ -189,7 +189,7 @@ class RunLoader:
         if not state.resting:
             self._runs.go_on(run)
             # The capacity that the pool reported to the last controller is outdated.
-            self._inbox.put(Item(run, self._runs.offered or ms.PoolChanged(time.time(), 0, 0, None)))
+            self._inbox.put(InboxItem(run, self._runs.offered or ms.PoolChanged(time.time(), 0, 0, None)))
         attached = self._command(run, ms.Attach(time.time(), by, absent))
         for item in waiting:  # in the same step: before a deadline that has passed since
             self._inbox.put(item)
@@ -210,7 +210,7 @@ class RunLoader:
                 _log.warning("run %s cannot be loaded: %s", run, error)
             return
 
-    async def adopt_as_asked(self, item: Item, request: store_schema.ContinueRun, leader: str) -> None:
+    async def adopt_as_asked(self, item: InboxItem, request: store_schema.ContinueRun, leader: str) -> None:
         """Continue a run for another process if it has asked this `leader`, and answer the request."""
         answer: bool | Refused = True
         while request.leader == leader:
@@ -248,7 +248,7 @@ class RunLoader:
             self._runs.feed(run).show_log(log)
             self._runs.feed(run).begin(state, past)
 
-    async def _past(self, run: str) -> tuple[RunState, Past]:
+    async def _past(self, run: str) -> tuple[RunState, EventHistory]:
         """A run as its journal has it. If the journal is damaged, the feed shows the part before the damage."""
         self._runs.forget_damaged(run)
         try:
@@ -256,6 +256,6 @@ class RunLoader:
             await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
             return state, past
         except Damaged as damaged:
-            self._runs.feed(run).begin(damaged.state, Past(damaged.events))
+            self._runs.feed(run).begin(damaged.state, EventHistory(damaged.events))
             self._runs.feed(run).end(damaged)
             raise

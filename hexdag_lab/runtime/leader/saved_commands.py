@@ -26,11 +26,11 @@ from hexdag_lab.runtime.journal.journal import Journal
 from .admission import admit
 from .batch import Batch
 from .commands import Consumer
-from .inbox import Item
-from .leader_lease import Lead, briefly
+from .inbox import InboxItem
+from .leader_lease import LeaderLease, briefly
 
 
-async def saved_commands(store: Store, shipping: Shipping, run: str) -> list[Item]:
+async def saved_commands(store: Store, shipping: Shipping, run: str) -> list[InboxItem]:
     """Return the commands for a run that have no answer yet, oldest first."""
     consumer = Consumer(store, shipping, put=lambda item: None, known=lambda run: False)
     await consumer.open()
@@ -74,11 +74,11 @@ class _Decision:
         self._loaded: dict[str, RunState] = {}
         self._batch = Batch(self._loaded, sign=shipping.seal)
 
-    async def make(self, lead: Lead, run: str, by: str) -> bool:
+    async def make(self, lead: LeaderLease, run: str, by: str) -> bool:
         batch = self._batch
         if await self._store.get(store_schema.summary(run)) is None:
             return False
-        await self._decide(Item(run, ms.Attach(time.time(), by, ())))
+        await self._decide(InboxItem(run, ms.Attach(time.time(), by, ())))
         for item in await saved_commands(self._store, self._shipping, run):
             await self._decide(item)
         while batch.sent or batch.touched:
@@ -95,10 +95,10 @@ class _Decision:
         await self._commit(lead, run)
         return True
 
-    async def journal(self, lead: Lead, run: str, command: ms.Message) -> Any:
+    async def journal(self, lead: LeaderLease, run: str, command: ms.Message) -> Any:
         """Commit one command, dispatch nothing, and return the answer."""
         batch = self._batch = Batch(self._loaded, sign=self._shipping.seal)
-        await self._decide(Item(run, command, reply=Future()))
+        await self._decide(InboxItem(run, command, reply=Future()))
         ((_, answer),) = batch.replies
         if isinstance(answer, Refused):
             raise answer
@@ -106,7 +106,7 @@ class _Decision:
         self._loaded[run] = batch.state(run)
         return answer
 
-    async def _commit(self, lead: Lead, run: str) -> None:
+    async def _commit(self, lead: LeaderLease, run: str) -> None:
         batch = self._batch
         summary = await self._store.get(store_schema.summary(run))
         assert summary is not None
@@ -114,7 +114,7 @@ class _Decision:
         last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run
         await lead.commit(*batch.writes(last_leader, links, self._shipping.key))
 
-    async def _decide(self, item: Item) -> None:
+    async def _decide(self, item: InboxItem) -> None:
         if item.run not in self._loaded:
             self._loaded[item.run], _ = await self._journal.state(item.run)
             await asyncio.to_thread(

@@ -12,7 +12,7 @@ from contextlib import suppress
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import RunState
 
-from .inbox import Item
+from .inbox import InboxItem
 
 HEARTBEAT = 1.0  #: seconds
 MIN_SLEEP = 5.0  #: seconds without a heartbeat that count as sleep
@@ -39,13 +39,13 @@ class SleepDetector:
         self._last = now
         return self._slept > 0
 
-    def take_news(self, led: Mapping[str, RunState]) -> list[Item]:
+    def take_news(self, led: Mapping[str, RunState]) -> list[InboxItem]:
         """Return a message for each study if this process has stood still since the last call."""
         if not self.beat():
             return []
         message = ms.Slept(self._last, self._slept)
         self._slept = 0.0
-        return [Item(run, message) for run, state in led.items() if state.study is not None]
+        return [InboxItem(run, message) for run, state in led.items() if state.study is not None]
 
 
 class WakeLock:

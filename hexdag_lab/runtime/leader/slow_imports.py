@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.value_check import needs_jsonschema
 
-from .inbox import Item
+from .inbox import InboxItem
 
 
 def _has_schema(state: RunState, request: str) -> bool:
@@ -37,17 +37,19 @@ def _has_schema(state: RunState, request: str) -> bool:
 class SchemaImport:
     """Holds back the messages that come too early. `put_back` returns them to the inbox."""
 
-    def __init__(self, states: Callable[[], Mapping[str, RunState]], put_back: Callable[[list[Item]], None]) -> None:
+    def __init__(
+        self, states: Callable[[], Mapping[str, RunState]], put_back: Callable[[list[InboxItem]], None]
+    ) -> None:
         self._states, self._put_back = states, put_back
         self._has_begun = self._has_ended = False
-        self._held: list[Item] = []
+        self._held: list[InboxItem] = []
 
     def prepare(self, state: RunState, events: Iterable[ev.AnyEvent]) -> None:
         """Begin if some events have opened such a request."""
         if not self._has_begun and any(_has_schema(state, request) for request in _requests_among(events)):
             self._begin()
 
-    def let_through(self, items: list[Item]) -> list[Item]:
+    def let_through(self, items: list[InboxItem]) -> list[InboxItem]:
         """Return the items that can be decided now."""
         if self._has_ended:
             return items
@@ -62,7 +64,7 @@ class SchemaImport:
                 ready.append(item)
         return ready
 
-    def _needs_it(self, item: Item) -> bool:
+    def _needs_it(self, item: InboxItem) -> bool:
         match item.message:
             case ms.CastBallot(proposal=str(request), arguments=arguments) if arguments:
                 return _has_schema(self._states().get(item.run, RunState()), request)

@@ -43,9 +43,9 @@ from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.core.runs.worker import Worker, WorkerState
 from hexdag_lab.pickling.ship import is_async_code
 from hexdag_lab.ports import Blobs, Put, ReadCode
-from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.dask.resources import UNLIMITED, offered
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.process.slots import SlotClaim, Slots, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.safepoint import Answers
@@ -262,7 +262,7 @@ class InlinePool:
             self._withdrawals.pop(task.id, None)
             self._slots.free(seat)
 
-    def _run_seated(self, held: _InlineAttempt, world: Services) -> None:
+    def _run_seated(self, held: _InlineAttempt, world: WorkerServices) -> None:
         task = held.task
         attempt = (task.run, task.node, task.fence)
         if self._held.get(attempt) is not held or not self._take(held):
@@ -298,27 +298,27 @@ class InlinePool:
         self._upstream_ended(below)
 
     def _execute(
-        self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say, world: Services
+        self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], send: SendMessage, world: WorkerServices
     ) -> AttemptOutcome:
         task = held.task
         key = key_for(task, self._surroundings)
         if task.confined is None and key != task.run:
-            return execute_pinned(task, held.code, upstream, say, world, self._surroundings[key])
+            return execute_pinned(task, held.code, upstream, send, world, self._surroundings[key])
         if task.confined is None:
             # Runs share their globals here: programs for the inline pool count calls in them.
-            return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)
+            return execute_watched(task, held.code, upstream, send, world, scope="", alone=False)
         from hexdag_lab.worker.sandbox.attempt import execute_confined  # most labs never need it
 
         def wanted() -> bool:
             return self._held.get(task.id) is held
 
         around = self._surroundings.get(task.run)
-        return execute_confined(task, held.code, say, world, surroundings=around, wanted=wanted)
+        return execute_confined(task, held.code, send, world, surroundings=around, wanted=wanted)
 
-    def _world(self, seat: SlotClaim, withdrawal: Withdrawal) -> Services:
+    def _world(self, seat: SlotClaim, withdrawal: Withdrawal) -> WorkerServices:
         blobs = self.blobs
         fetch, keep = (blobs.get, partial(self._writes.put, blobs)) if blobs else (_nowhere, None)
-        return Services(
+        return WorkerServices(
             "inline", fetch, keep, self._dag, self._keeping.do, self._answers, seat=seat, withdrawal=withdrawal
         )
 

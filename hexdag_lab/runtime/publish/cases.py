@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
 from hexdag_lab.core.runs.cases import CaseState
 from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.serialization.case_keys import case_key
 
 from .item_cells import shown_text
@@ -40,7 +40,7 @@ _WORD = re.compile(rb"[a-z0-9]+")
 class CaseReader(NamedTuple):
     """Reads the stored values and the steps of cases, as one viewer may see them."""
 
-    read: Callable[[str, int, Kept], Any]
+    read: Callable[[str, int, ValueRef], Any]
     viewer: str | None
     steps: Callable[[RunState], StepReader]
 
@@ -188,12 +188,12 @@ class Case:
         :meta private:"""
         return {stage: self._text(kept) for stage, kept in self._kept_results().items() if not self._is_private(stage)}
 
-    def _kept_results(self) -> dict[str, Kept]:
+    def _kept_results(self) -> dict[str, ValueRef]:
         results = self.row.results
         return {stage: kept for stage in self.finished if (kept := results[stage].value) is not None}
 
-    def _read(self, kept: Kept | None) -> Any:
-        return None if kept is None else self._read_stored(kept)
+    def _read(self, ref: ValueRef | None) -> Any:
+        return None if ref is None else self._read_stored(ref)
 
     def _is_private(self, node: str) -> bool:
         if node in self.row.results and self.row.results[node].is_private:
@@ -201,13 +201,13 @@ class Case:
         dag = self._run.versions[(self.version or 0) - 1].dag
         return node in dag and _has_preview_option(dag.nodes[node])
 
-    def _text(self, kept: Kept | None) -> str:
-        if kept is None:
+    def _text(self, ref: ValueRef | None) -> str:
+        if ref is None:
             return ""
-        if kept.codec not in DATA_CODECS or kept.size > MAX_SHOWN:
-            return f"<a value of {size(kept.size)}>"
+        if ref.codec not in DATA_CODECS or ref.size > MAX_SHOWN:
+            return f"<a value of {size(ref.size)}>"
         try:
-            return shown_text(self._read(kept))
+            return shown_text(self._read(ref))
         except (HexdagError, OSError) as error:
             return f"<{error}>"
 
@@ -227,13 +227,13 @@ class Case:
         return safe_line(f"<Case {self.key}: {self.state}{where}{version}{error}>")
 
 
-def _may_contain(kept: Kept | None, search: str) -> bool:
+def _may_contain(ref: ValueRef | None, search: str) -> bool:
     """Rule out most values by their bytes, since masking the secrets of each would take most of a search."""
-    if kept is None:
+    if ref is None:
         return False
-    if kept.codec != "json" or kept.inline is None or not search.isascii() or "ss" in search:  # "ß" folds to that
+    if ref.codec != "json" or ref.inline is None or not search.isascii() or "ss" in search:  # "ß" folds to that
         return True
-    stored = kept.inline.lower()
+    stored = ref.inline.lower()
     return all(word in stored for word in _WORD.findall(search.encode()))
 
 

@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.queues.table import is_stage
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.state import StudyState
-from hexdag_lab.runtime.journal.journal import Past
+from hexdag_lab.runtime.journal.journal import EventHistory
 from hexdag_lab.scores.metrics import Metrics
 from hexdag_lab.worker.context import Note, Notes
 
@@ -39,7 +39,7 @@ class Feed:
 
     def __init__(self, state: RunState | None = None, former: Feed | None = None) -> None:
         self.state = state or RunState()
-        self.events = Past()
+        self.events = EventHistory()
         self.notes: dict[str, Any] = {}
         self.displayed: dict[str, Note] = {}  #: by running node, the latest note with its `output`
         self.log = Log()
@@ -71,7 +71,7 @@ class Feed:
         waits = any(not future.cancelled() for _, future in self._waiting)
         return waits or bool(self._pin() or self._observers or self._readers)
 
-    def begin(self, state: RunState, past: Past) -> None:
+    def begin(self, state: RunState, past: EventHistory) -> None:
         """This is where the run is, and how it came there."""
         self.events = past
         if not self.ended:

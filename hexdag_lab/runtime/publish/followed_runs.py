@@ -22,7 +22,7 @@ from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.journal.journal import Damaged, Journal, Past, folded
+from hexdag_lab.runtime.journal.journal import Damaged, EventHistory, Journal, folded
 from hexdag_lab.runtime.journal.run_list import Deletion
 from hexdag_lab.runtime.thread import return_free_memory, submitted
 
@@ -198,7 +198,7 @@ class FollowedRuns:
             try:
                 state, past = await self._journal.state(run)
             except Damaged as damaged:
-                feed.begin(damaged.state, Past(damaged.events))
+                feed.begin(damaged.state, EventHistory(damaged.events))
                 raise
         await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
         feed.show_log(await kept_log(self._store, run))

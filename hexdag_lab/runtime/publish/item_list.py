@@ -17,7 +17,7 @@ from hexdag_lab.core.base.wording import dots_more, shortened
 from hexdag_lab.core.runs.items import ItemIds, ItemRow, ItemState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.steps import StepPlace
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.item_keys import MAX_LABEL
 from hexdag_lab.serialization.value_text import is_cut
 from hexdag_lab.worker.maps.outcomes import MAX_TEXT
@@ -30,7 +30,7 @@ MAX_LINE = 80  #: characters of an item in a repr
 MIN_SHOWN = 20  #: characters of its key and of its value that stay, however long its result is
 MAX_ITEMS = 2**31  #: a larger total is a faulty report, and might not fit `len`
 
-ReadBatch = Callable[[Kept], Any]
+ReadBatch = Callable[[ValueRef], Any]
 
 
 class WholeValues(Protocol):
@@ -176,8 +176,8 @@ class ItemReader:
         self._forget()
 
     def _forget(self) -> None:
-        self._batches: tuple[Kept, ...] = ()
-        self._unread: list[Kept] = []
+        self._batches: tuple[ValueRef, ...] = ()
+        self._unread: list[ValueRef] = []
         self.rows: dict[int, ItemRow] = {}
         self.ids: dict[int, ItemIds] = {}
         self.positions_of_scopes: dict[str, int] = {}
@@ -233,7 +233,7 @@ class ItemReader:
         is_position = type(place.item) is int and place.item >= 0 and not self.has_keys
         return place.item if is_position and place.item not in self.rows else None
 
-    def _take(self, batch: Kept, read: ReadBatch) -> None:
+    def _take(self, batch: ValueRef, read: ReadBatch) -> None:
         if batch.codec not in ("json", "json+zlib") or batch.where == "pool":  # a pickle would run code
             return
         for row, ids in _rows_in(read(batch)):

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.items import ItemChoice, ItemIds, ItemRow
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.content_ids import UNSTABLE, ContentIds
 from hexdag_lab.serialization.item_source import ItemSource, source_of
 from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch
@@ -58,7 +58,7 @@ def upstream_of(state: RunState, node: str) -> str | None:
     return next((wire.up for wire in entry.wires if wire.param == entry.spec.each), None)
 
 
-def read_source(state: RunState, node: str, read: Callable[[str, int, Kept], Any]) -> ItemSource:
+def read_source(state: RunState, node: str, read: Callable[[str, int, ValueRef], Any]) -> ItemSource:
     """Return the items that a map gets in a state. Raises `HexdagError` if they cannot be read."""
     spec = state.dag.nodes[node]
     name = str(spec.each)
@@ -84,7 +84,7 @@ class MapValues:
         self,
         state: RunState,
         node: str,
-        read: Callable[[str, int, Kept], Any],
+        read: Callable[[str, int, ValueRef], Any],
         *,
         chosen: Mapping[str, ItemChoice] | None = None,
     ) -> None:

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.runs.metrics import Ranking, function_of, rankings
 from hexdag_lab.core.runs.run import NodeRecord
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import MEAN_OF
 
 from .results_shown import Change, Comparison, Receipt
@@ -123,7 +123,7 @@ class VersionScores:
 
     def __init__(self) -> None:
         self._fixed: dict[int, VersionScore | None] = {}
-        self._read: dict[Kept | None, Mapping[str, float]] = {}  # most results are in many versions
+        self._read: dict[ValueRef | None, Mapping[str, float]] = {}  # most results are in many versions
 
     def of(self, view: RunView) -> dict[int, VersionScore]:
         """Return the score of each version that has an objective, by its number."""

@@ -45,7 +45,7 @@ from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import Items
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Seat
@@ -65,7 +65,7 @@ from .settings import defaults_of, flat, input_shown, inputs_of
 from .step_list import RecordedStep, proposed_step
 from .step_reader import StepReader
 
-Read = Callable[[str, int, Kept], Any]
+Read = Callable[[str, int, ValueRef], Any]
 """`read(node, fence, kept)`: the value of a result."""
 Measured = Callable[[str], Metrics | None]
 """`measured(node)`: the metrics that a running node has reported so far."""
@@ -78,7 +78,7 @@ def nothing(node: str) -> None:
     """`Measured` of a moment in the past."""
 
 
-def _read_nothing(node: str, fence: int, kept: Kept) -> Any:
+def _read_nothing(node: str, fence: int, ref: ValueRef) -> Any:
     raise HexdagError("this view of a proposal reads no values; use lab.proposal(id)")
 
 

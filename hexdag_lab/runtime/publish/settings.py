@@ -15,19 +15,19 @@ from hexdag_lab.core.dag.code.signature.params import as_given
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.dag import Entry
 from hexdag_lab.core.runs.inputs import taken_by_parameter
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 MOST_ITEMS = 100  #: a larger dict is one value
 LARGEST_INPUT = 4096  #: bytes; a larger input is data, and is shown by its size and hash
 
 
-def input_shown(name: str, kept: Kept, read: Callable[[Kept], Any]) -> Any:
+def input_shown(name: str, ref: ValueRef, read: Callable[[ValueRef], Any]) -> Any:
     """Return the value of a small input of a run, or else text that differs if the value differs."""
-    if kept.size <= LARGEST_INPUT:
+    if ref.size <= LARGEST_INPUT:
         with suppress(HexdagError, OSError):
-            if not getattr(value := read(kept), "shape", ()):  # an array or a frame does not fit into a cell
+            if not getattr(value := read(ref), "shape", ()):  # an array or a frame does not fit into a cell
                 return masked(name, value)
-    return f"<{kept.size:,} bytes, {kept.sha256[:8]}>"
+    return f"<{ref.size:,} bytes, {ref.sha256[:8]}>"
 
 
 def inputs_of(entry: Entry, inputs: Mapping[str, Any]) -> dict[str, Any]:

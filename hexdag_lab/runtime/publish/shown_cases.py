@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from hexdag_lab.core.machine.queues.table import waiting_steps
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 
 from .cases import MAX_SHOWN, Case
 from .item_cells import ABSENT, shown_text
@@ -49,11 +49,11 @@ def _has_tool(case: Case, search: str) -> bool:
     return bool(tools) and any(case.run_state.steps.entries[id_].intent.name in tools for id_ in case.row.steps)
 
 
-def _load(case: Case, kept: Kept | None, text: str, max_bytes: float) -> Any:
+def _load(case: Case, ref: ValueRef | None, text: str, max_bytes: float) -> Any:
     """`text` stands in for a value that cannot be loaded. A private value has none."""
-    if kept is None or not text:
+    if ref is None or not text:
         return ABSENT
-    if kept.size <= max_bytes:
+    if ref.size <= max_bytes:
         with suppress(Exception):  # loading runs the code of any class, which this process may lack
-            return case._read(kept)
+            return case._read(ref)
     return text

@@ -18,7 +18,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.items import ItemRow
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.serialization.item_source import ItemSource, source_of
 from hexdag_lab.worker.maps.outcomes import ItemOutcome, decode_batch
@@ -125,7 +125,7 @@ class ShownItems:
 
     def _forget(self) -> None:
         self._reader = ItemReader()
-        self._values: dict[Kept, Any] = {}
+        self._values: dict[ValueRef, Any] = {}
         self._source: ItemSource | None = None
         self._outcomes: dict[str, ItemOutcome] = {}
         self._batches_read = 0
@@ -136,17 +136,17 @@ class ShownItems:
         self._old: dict[int, OldOutcome] | None = None
         self._is_public = False
 
-    def _read(self, node: str, fence: int, kept: Kept) -> Any:
-        if kept.size > MAX_BYTES:
+    def _read(self, node: str, fence: int, ref: ValueRef) -> Any:
+        if ref.size > MAX_BYTES:
             raise NotFinished(TOO_LARGE)
-        if not kept.sha256:  # a value in the pool has no name yet
-            return reader_of(self._view)(node, fence, kept)
-        if kept not in self._values:
-            self._values[kept] = reader_of(self._view)(node, fence, kept)
-        return self._values[kept]
+        if not ref.sha256:  # a value in the pool has no name yet
+            return reader_of(self._view)(node, fence, ref)
+        if ref not in self._values:
+            self._values[ref] = reader_of(self._view)(node, fence, ref)
+        return self._values[ref]
 
-    def _read_own(self, kept: Kept) -> Any:
-        return self._read(self.node, self._rec.fence, kept)
+    def _read_own(self, ref: ValueRef) -> Any:
+        return self._read(self.node, self._rec.fence, ref)
 
     def _note_fault(self, what: str, error: Exception) -> None:
         self.notes.append(f"Only the beginnings of the {what} are shown: {error}")

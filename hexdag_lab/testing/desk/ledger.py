@@ -1,6 +1,6 @@
 """`DeskLedger`: what has really happened, and what people have said. It knows nothing of the core's record.
 
-It raises `Broken` if an action runs again without a person, runs unapproved, or is skipped in silence.
+It raises `SimulationFailure` if an action runs again without a person, runs unapproved, or is skipped in silence.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import NamedTuple
 
-from hexdag_lab.testing.simpool import Broken
+from hexdag_lab.testing.simpool import SimulationFailure
 
 LedgerScope = tuple[str, int | None]  #: a node, and its item
 
@@ -93,7 +93,7 @@ class DeskLedger:
         if was_approved_elsewhere and self.actions[call] != action and (is_idempotent or action in self.repeats):
             return
         if not self.approvals.use(action):
-            raise Broken(f"{action} runs unapproved")
+            raise SimulationFailure(f"{action} runs unapproved")
         self._approved.add((action, call))
 
     def check_on_record(self, action: SimAction, reached: Collection[str], pass_: int) -> None:
@@ -101,7 +101,7 @@ class DeskLedger:
         for earlier, done_in in self._done[action.scope].items():
             is_left_out = earlier.reruns == action.reruns and earlier.key not in reached
             if is_left_out and self._reviewed[action.scope] < done_in < pass_:
-                raise Broken(f"{action} runs in place of {earlier.key} without a person")
+                raise SimulationFailure(f"{action} runs in place of {earlier.key} without a person")
 
     def book(self, action: SimAction, call: str, pass_: int, *, is_idempotent: bool) -> None:
         """An action takes effect. Its idempotency key is its receipt."""
@@ -109,7 +109,7 @@ class DeskLedger:
             self.check_replay(action, call)
             return
         if action in self._done[action.scope] and not self.repeats.use(action):
-            raise Broken(f"{action} runs again without a person")
+            raise SimulationFailure(f"{action} runs again without a person")
         self._done[action.scope][action] = pass_
         self._receipts[call] = action
 
@@ -118,7 +118,7 @@ class DeskLedger:
         if receipt in self._receipts:
             done.add(self._receipts[receipt])
         if action not in done and not any(self._has_moved(earlier, action) for earlier in done):
-            raise Broken(f"{action} is skipped in silence")
+            raise SimulationFailure(f"{action} is skipped in silence")
 
     def _has_moved(self, earlier: SimAction, action: SimAction) -> bool:
         is_equal = (earlier.tool, earlier.arguments) == (action.tool, action.arguments)
@@ -126,9 +126,9 @@ class DeskLedger:
 
     def check_error(self, action: SimAction) -> None:
         if action not in self.raised:
-            raise Broken(f"{action} is skipped in silence, with an error that it never raised")
+            raise SimulationFailure(f"{action} is skipped in silence, with an error that it never raised")
 
     def check_answer(self, question: int, drafts: Collection[str]) -> None:
         draft = self.drafts[self.openers[question]]
         if draft not in drafts:
-            raise Broken(f"an answer about the draft {draft} counts for another one")
+            raise SimulationFailure(f"an answer about the draft {draft} counts for another one")

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt
 from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepOutcome, StepPlace
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.testing.crowd import ANSWERS
 
 from .ledger import DeskLedger, SimAction
@@ -180,6 +180,6 @@ class SimPass:
         return StepOutcome("unknown", error="TimeoutError")
 
 
-def _kept(text: str) -> Kept:
+def _kept(text: str) -> ValueRef:
     data = json.dumps(text).encode()
-    return Kept("json", len(data), sha256(data).hexdigest(), data)
+    return ValueRef("json", len(data), sha256(data).hexdigest(), data)

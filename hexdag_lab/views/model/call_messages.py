@@ -11,7 +11,7 @@ from hexdag_lab.core.base.wording import cut_with_count
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.tool_call import ProposedCall
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.runtime.publish.call_messages import earlier_keys, headline_of, message_keys, message_text
 from hexdag_lab.runtime.publish.cases import Case
 from hexdag_lab.runtime.publish.run_view import Read, RunView, reader_of
@@ -29,11 +29,11 @@ MAX_FIELD = 300
 MAX_NAME = 60
 
 
-def read_inline(node: str, fence: int, kept: Kept) -> Any:
+def read_inline(node: str, fence: int, ref: ValueRef) -> Any:
     """Read a value for a screen that has only the state of a run."""
-    if kept.inline is None or kept.codec not in DATA_CODECS:
+    if ref.inline is None or ref.codec not in DATA_CODECS:
         raise HexdagError("read it with hexdag-lab inbox")
-    return values.decode(kept, kept.inline)
+    return values.decode(ref, ref.inline)
 
 
 def group_data(state: RunState, call: ProposedCall, read: Read) -> CallGroup | None:

@@ -13,7 +13,7 @@ from itertools import count
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.speedups import in_bulk, last_answer
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
@@ -44,7 +44,7 @@ class Stream:
         self._shown: tuple[tuple[str, Changeset], ...] = ()
         self._number: dict[str, int] = {}
         self._codes: list[int] = []
-        self._nodes: Overlay[NodeRecord] = Overlay({})  # the records that are shown
+        self._nodes: LayeredMap[NodeRecord] = LayeredMap({})  # the records that are shown
         self._header: dict[str, Any] = {}
         self._drawn: Drawn | None = None
         self._run = ""

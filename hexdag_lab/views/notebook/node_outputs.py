@@ -15,7 +15,7 @@ from hexdag_lab.core.machine.explain.dry_runs import DRY_RUN, dry_run_note
 from hexdag_lab.core.machine.history import code_from_cells
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.tracebacks import as_in_jupyter
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.results_shown import missing_metric
@@ -174,7 +174,7 @@ def _with_result(items: list[OutputItem], preview: Preview, css_class: str) -> l
     return [{**item, "data": data} if item is result else item for item in items]
 
 
-def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[OutputItem]:
+def _stored(read: Read, name: str, rec: NodeRecord, output: ValueRef | None) -> list[OutputItem]:
     try:
         return [] if output is None or output.codec != "json" else list(read(name, rec.fence, output))
     except (HexdagError, OSError) as error:

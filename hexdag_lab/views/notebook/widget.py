@@ -25,7 +25,7 @@ from hexdag_lab.views.render.module import bundle_text
 from hexdag_lab.views.session.item_parts import ItemsPart, TrialPart
 from hexdag_lab.views.session.lab_pages import draft_data
 from hexdag_lab.views.session.proposal_card import ConversationPart, ProposalPart, RequestsPart
-from hexdag_lab.views.session.updates import Bench, Gone
+from hexdag_lab.views.session.updates import OpenScreen, PageClosed
 from hexdag_lab.views.session.user_session import Identity, UserSession
 from hexdag_lab.views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
 
@@ -46,9 +46,9 @@ class BenchWidget(anywidget.AnyWidget):
 
     def __init__(
         self,
-        open_bench: Callable[[SendToPage], Bench],
+        open_bench: Callable[[SendToPage], OpenScreen],
         *,
-        heard: Callable[[Bench, ToServer], None] = lambda bench, message: bench.receive(message),
+        heard: Callable[[OpenScreen, ToServer], None] = lambda bench, message: bench.receive(message),
         **traits: Any,
     ) -> None:
         comm_id = uuid4().hex  # it is part of the first state, since a slow page misses later ones
@@ -74,7 +74,7 @@ class BenchWidget(anywidget.AnyWidget):
 
     def _put(self, message: ToPage) -> None:
         if self.comm is None:
-            raise Gone
+            raise PageClosed
         self.send(message)
 
     def close(self) -> None:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from html import escape
 from typing import Any
 
-from hexdag_lab.core.base.word_diff import LONG_LINE, Stretch, marked_lines
+from hexdag_lab.core.base.word_diff import LONG_LINE, LineSegment, marked_lines
 from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortened
 from hexdag_lab.core.dag.code.source.text_nodes import is_text, own_params
 from hexdag_lab.core.dag.dag import Dag
@@ -77,7 +77,7 @@ def listing(lines: Sequence[str], warnings: Sequence[str]) -> str:
     return f'<pre style="white-space:break-spaces;overflow-wrap:anywhere">{"".join(rows)}</pre>{notes}'
 
 
-def _mark_words(stretch: Stretch) -> str:
+def _mark_words(stretch: LineSegment) -> str:
     return f"<b>{escape(stretch.text)}</b>" if stretch.is_changed and stretch.text else escape(stretch.text)
 
 

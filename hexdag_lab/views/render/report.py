@@ -25,7 +25,7 @@ from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.serialization.preview import Preview, fitted, size_of
@@ -251,7 +251,7 @@ class ReportResults:
     def __init__(self, view: RunView) -> None:
         self._view, self._nodes = view, RunState().nodes
         self._previews: list[Preview] = []
-        self._numbers: dict[Kept | None, int] = {}
+        self._numbers: dict[ValueRef | None, int] = {}
         self._latest: dict[str, int | None] = {}
 
     def changes(self, state: RunState) -> dict[str, int | None]:

@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.text import Text
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.word_diff import Stretch, excerpt
+from hexdag_lab.core.base.word_diff import LineSegment, excerpt
 from hexdag_lab.core.evidence.digits import rounded_as_printed
 from hexdag_lab.core.evidence.finding import MARKS
 from hexdag_lab.judge.plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
@@ -168,7 +168,7 @@ def _change_rows(changes: ChangedLines, width: int) -> list[Text]:
         place.truncate(width // 3, overflow="ellipsis")
         sign, style = ("+", "green") if line["is_added"] else ("-", "red")
         start = Text(f"  {sign} ", style)
-        words = [Stretch(safe_line(part["text"]).replace("\t", " "), part["is_changed"]) for part in line["words"]]
+        words = [LineSegment(safe_line(part["text"]).replace("\t", " "), part["is_changed"]) for part in line["words"]]
         code = marked_text(excerpt(words, width - start.cell_len - place.cell_len, cell_len), style)
         rows.append(Text.assemble(start, code, place))
     if changes["more"]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from rich.cells import cell_len
 from rich.text import Text
 
-from hexdag_lab.core.base.word_diff import Stretch
+from hexdag_lab.core.base.word_diff import LineSegment
 from hexdag_lab.core.evidence.row_changes import RowChanges
 from hexdag_lab.core.evidence.row_text import (
     RowTexts,
@@ -88,6 +88,6 @@ def _cut(line: Text, width: int) -> Text:
     return line
 
 
-def marked_text(stretches: Sequence[Stretch], style: str = "") -> Text:
+def marked_text(stretches: Sequence[LineSegment], style: str = "") -> Text:
     """Return a line whose changed words stand out."""
     return Text.assemble(*((text, CHANGED_WORDS if is_changed else "") for text, is_changed in stretches), style=style)

@@ -18,7 +18,7 @@ from hexdag_lab.views.model.messages import BoardMessage, DoMessage, ToPage, ToS
 from hexdag_lab.views.model.shown_diff import shown
 from hexdag_lab.views.model.study_data import ExperimentData, StudyHead
 
-from .updates import Gone, Updates, Work
+from .updates import PageClosed, Updates, Work
 from .user_session import UserSession, outcome_of
 
 
@@ -28,7 +28,7 @@ class BoardSession:
     Args:
         user: Who looks at it.
         study: The study.
-        send: Gets the messages for the board in static/study. It raises `Gone` if the page is closed.
+        send: Gets the messages for the board in static/study. It raises `PageClosed` if the page is closed.
     """
 
     def __init__(self, user: UserSession, study: Study, send: Callable[[ToPage], None]) -> None:
@@ -60,7 +60,7 @@ class BoardSession:
                 self._do(partial(self._send, {"t": "show", "parts": {"place": place}}))
             case "bye":
                 self.stop()
-                with suppress(Gone):
+                with suppress(PageClosed):
                     self._send({"t": "there"})
             case "do":  # in a thread of its own, because a proposal waits for the holdout
                 threading.Thread(target=self._act, args=(message.copy(),), name="hexdag-action", daemon=True).start()
@@ -83,7 +83,7 @@ class BoardSession:
 
     def _act(self, message: DoMessage) -> None:
         text = outcome_of(self._user, None, message)
-        with suppress(Gone):
+        with suppress(PageClosed):
             self._send({"t": "done", "n": message.get("n", 0), "text": text})
 
     def _greet(self) -> None:

@@ -18,7 +18,7 @@ from .item_previews import ItemPreviews
 from .review_pages import ReviewPages
 from .run_parts import RunPart
 from .run_screen import RunScreen
-from .updates import Gone
+from .updates import PageClosed
 from .user_session import UserSession, done, outcome_of
 from .workbench import OUT_OF_SCOPE, SendToPage
 
@@ -43,7 +43,7 @@ class _DecidingPart(RunPart):
 
     def _answer(self, message: DoMessage) -> None:
         text = outcome_of(self._user, self._reopen(), message) if message["act"] in self.actions else OUT_OF_SCOPE
-        with suppress(Gone):
+        with suppress(PageClosed):
             self._send(done(message["n"], text))
 
 

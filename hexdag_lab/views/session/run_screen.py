@@ -9,7 +9,7 @@ from operator import is_
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import story
@@ -61,7 +61,7 @@ class RunScreen:
     def __init__(self, run: Run, viewer: str, send: Callable[[Any], None]) -> None:
         self.run, self._viewer, self._send = run, viewer, send
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
-        self._read: Overlay[NodeRecord] = Overlay({})  # the nodes whose metrics are in `_found`
+        self._read: LayeredMap[NodeRecord] = LayeredMap({})  # the nodes whose metrics are in `_found`
         self._found: dict[str, dict[str, float]] = {}
         self._scores = VersionScores()
         self._running = set[str]()

@@ -24,7 +24,7 @@ from hexdag_lab.views.render.model_errors import errors_html
 from .board import BoardSession
 from .file_history import HistoryPart
 from .proposal_card import ProposalPart
-from .updates import Gone, Updates
+from .updates import PageClosed, Updates
 from .user_session import Identity, UserSession
 from .workbench import SendToPage
 
@@ -232,7 +232,7 @@ class StudyCellSession:
         if request["ask"] in ("pull", "undo"):  # after the new state, or the page would show the old one again
             self._updates.do(partial(self._send, done))
             return
-        with suppress(Gone):
+        with suppress(PageClosed):
             self._send(done)
 
     def _perform(self, request: CellRequest) -> None:

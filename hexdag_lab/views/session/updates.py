@@ -24,7 +24,7 @@ _log = logging.getLogger(__name__)
 Work = Callable[[], None]
 
 
-class Gone(Exception):
+class PageClosed(Exception):
     """Raised when the page of a screen is closed."""
 
 
@@ -130,7 +130,7 @@ class Updates:
     def _guarded(self, work: Work) -> None:
         try:
             work()
-        except Gone:
+        except PageClosed:
             self.stop()
         except Exception:  # the next update may work
             _log.exception("a screen could not be updated")
@@ -173,7 +173,7 @@ class Updates:
 # -- The interface through which a notebook widget or Panel component talks to a screen's session.
 
 
-class Bench(Protocol):
+class OpenScreen(Protocol):
     """The server's side of one open screen. It sends its messages through a function that its host gave it."""
 
     def receive(self, message: ToServer) -> None:
@@ -181,3 +181,7 @@ class Bench(Protocol):
 
     def stop(self) -> None:
         """End the updates, because the page is closed."""
+
+
+Bench = OpenScreen  # its name until 0.8
+Gone = PageClosed  # its name until 0.8

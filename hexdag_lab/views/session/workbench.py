@@ -28,7 +28,7 @@ from .item_pages import checked_query
 from .lab_pages import LabPages, is_of_file
 from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
-from .updates import Gone, Updates
+from .updates import PageClosed, Updates
 from .user_session import Identity, UserSession, done, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
@@ -281,7 +281,7 @@ class Workbench:
         run = None if self._run is None else self._run.run
         allowed = self._scope is None or message.get("act") in self._scope.actions
         text = outcome_of(self.user, run, message) if allowed else OUT_OF_SCOPE
-        with suppress(Gone):
+        with suppress(PageClosed):
             self._send(done(message.get("n", 0), text))
             self.updates.do(self._refresh)
 

@@ -26,7 +26,7 @@ from hexdag_lab.views.component import Component, on_loop, packed
 from hexdag_lab.views.model.messages import ToPage
 from hexdag_lab.views.render.module import bundle_text
 from hexdag_lab.views.session.review_links import served_with
-from hexdag_lab.views.session.updates import Bench
+from hexdag_lab.views.session.updates import OpenScreen
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.session.workbench import START, PageAddress, SendToPage, Workbench
 
@@ -96,7 +96,7 @@ class Dashboard(Component):
         self._lab, self._identity, self._place = lab, identity, place
         super().__init__(sizing_mode="stretch_width", height=760)
 
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+    def _open(self, send: SendToPage, *, served: bool) -> OpenScreen:
         return Workbench(self._lab, self._identity, send, self._place)
 
     def server_doc(self, doc: Document | None = None, title: str | None = None, location: Any = True) -> Document:
@@ -298,7 +298,7 @@ class WorkbenchPane(AnyWidgetComponent):
                 self.receive({key: value for key, value in message.items() if key != "number"})
 
     def put(self, document: Document, message: ToPage) -> None:
-        """Send a message from another thread, and return when it is on its way. Raises `Gone` if the page is closed."""
+        """Send a message from another thread, and return when it is on its way. Raises `PageClosed`."""
         data = packed(message)
 
         def work() -> None:

@@ -13,11 +13,11 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import values
 from hexdag_lab.support.open_figures import close
 from hexdag_lab.support.stopped import Stopped
-from hexdag_lab.worker.context import Note, Say
+from hexdag_lab.worker.context import Note, SendMessage
 from hexdag_lab.worker.process.stdout_capture import Printed, Tee
 
 from . import figures
@@ -51,7 +51,7 @@ class NoCell:
     def close_figures(self) -> None:
         """Do nothing."""
 
-    def kept(self, keep: Keep | None, *, final: bool = True) -> Kept | None:
+    def kept(self, keep: Keep | None, *, final: bool = True) -> ValueRef | None:
         """Return None."""
         return None
 
@@ -59,8 +59,8 @@ class NoCell:
 class Cell:
     """The output of one attempt. Create it before the node's code is loaded."""
 
-    def __init__(self, task: Task, say: Say) -> None:
-        self._task, self._say = task, say
+    def __init__(self, task: Task, send: SendMessage) -> None:
+        self._task, self._say = task, send
         self._recording = Recording(self._send_soon)
         self.copy: Tee | None = self._recording.write
         self._printed: Printed | None = None  # while the attempt runs
@@ -135,7 +135,7 @@ class Cell:
                 self._pause = max(LIVE_INTERVAL, len(output) / LIVE_RATE)
                 self._say(Note(time.time(), task.node, task.fence, attempt=task.attempt, output=output))
 
-    def kept(self, keep: Keep | None, *, final: bool = True) -> Kept | None:
+    def kept(self, keep: Keep | None, *, final: bool = True) -> ValueRef | None:
         """Store the output with `keep`, or inline. Returns None if there is none, or it cannot be stored."""
         if final:
             self._recording.close()

@@ -17,8 +17,8 @@ from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.sent_modules import sent_modules
 from hexdag_lab.pickling.ship import is_async_code, modules_in
-from hexdag_lab.worker.context import Say
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.context import SendMessage
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.process.slots import POLL_INTERVAL, SlotClaim, function_of
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.steps.tool import only_runs_nodes
@@ -41,7 +41,7 @@ labs_here: set[str] = set()  #: the topics of the labs in this process, whose no
 class AttemptRunner:
     """One for each lab and worker."""
 
-    def __init__(self, topic: str, worker: Worker, world: Services) -> None:
+    def __init__(self, topic: str, worker: Worker, world: WorkerServices) -> None:
         own = worker if isinstance(worker, LabWorker) else None
         self._topic, self._worker = topic, worker
         world = world._replace(helper=internals.helper_thread, has_peers=True)
@@ -61,8 +61,8 @@ class AttemptRunner:
 
     @contextmanager
     def seated(
-        self, task: Task, code: bytes, surroundings: str, say: Say, *, is_bundled: bool
-    ) -> Iterator[Services | None]:
+        self, task: Task, code: bytes, surroundings: str, send: SendMessage, *, is_bundled: bool
+    ) -> Iterator[WorkerServices | None]:
         """Wait until this worker has room for an attempt, and keep that while the context lasts.
 
         Yields the services for the attempt; None if it has been withdrawn meanwhile. Raises `Reschedule`."""
@@ -88,7 +88,7 @@ class AttemptRunner:
 
         def explain(why: str) -> None:
             if task.is_in_run:
-                say(SlotKept(time.time(), task.node, task.fence, why))
+                send(SlotKept(time.time(), task.node, task.fence, why))
 
         try:
             if not is_wanted(self._worker, key):
@@ -170,30 +170,30 @@ class AttemptRunner:
         task: Task,
         code: bytes,
         upstream: Mapping[str, AttemptOutcome],
-        say: Say,
+        send: SendMessage,
         surroundings: str,
-        world: Services,
+        world: WorkerServices,
     ) -> AttemptOutcome:
         """Run one attempt. `surroundings` is their name: see `PoolSurroundings`."""
         if self._board is not None and self._board.kills():
             failure = self._board.killed(self._topic, task.id, self._worker.get_current_task())
             if failure is not None:  # Dask repeats the tasks of a dead worker, and this one would be next
-                say(Failed(time.time(), task.node, task.fence, 0.0, failure, self._world.worker))
+                send(Failed(time.time(), task.node, task.fence, 0.0, failure, self._world.worker))
                 return NOTHING
         with self._during:
-            return self._execute(task, code, upstream, say, surroundings, world)
+            return self._execute(task, code, upstream, send, surroundings, world)
 
     def _execute(
         self,
         task: Task,
         code: bytes,
         upstream: Mapping[str, AttemptOutcome],
-        say: Say,
+        send: SendMessage,
         surroundings: str,
-        world: Services,
+        world: WorkerServices,
     ) -> AttemptOutcome:
         if task.confined is not None:
-            return self._confined(task, code, say, surroundings)
+            return self._confined(task, code, send, surroundings)
         assert world.seat is not None
         if not labs_here:
             only_runs_nodes.set()
@@ -207,19 +207,19 @@ class AttemptRunner:
         with self._lock:
             joins = bool(self._running)
             if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:
-                say(notice)
+                send(notice)
             self._running.add(world.seat)
             self._imports_files = bool(files) or (joins and self._imports_files)
         try:
             if wanted is not None:
                 with self._applying:
-                    _process().assigned.apply(files, say)
-                say = _process().assigned.undone.warning_first(task, say)
+                    _process().assigned.apply(files, send)
+                send = _process().assigned.undone.warning_first(task, send)
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
-                say(here(of_main_thread=False).described(module_files.loads(files)))
+                send(here(of_main_thread=False).described(module_files.loads(files)))
             for notice in wanted.not_copied() if wanted else ():
-                say(notice)
+                send(notice)
             has_files = wanted is not None or self._topic in labs_here
             with (
                 nullcontext()
@@ -227,7 +227,7 @@ class AttemptRunner:
                 else sent_modules(scope, files, partial(prepare_sent, None), is_whole=bool(held))
             ):
                 return execute_watched(
-                    task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins, wanted=wanted
+                    task, code, upstream, send, world, scope=scope, alone=self._alone, joins=joins, wanted=wanted
                 )
         finally:
             self._leave(world.seat)
@@ -239,9 +239,9 @@ class AttemptRunner:
             if self._alone and self._folder and is_last:
                 _process().leave(imports_files=self._imports_files)
 
-    def _confined(self, task: Task, code: bytes, say: Say, surroundings: str) -> AttemptOutcome:
+    def _confined(self, task: Task, code: bytes, send: SendMessage, surroundings: str) -> AttemptOutcome:
         from hexdag_lab.worker.sandbox.attempt import execute_confined  # most workers never need it
 
         around = saved(self._folder, surroundings) if self._folder and surroundings.startswith(FILE_PREFIX) else None
         wanted = partial(is_wanted, self._worker, self._worker.get_current_task())
-        return execute_confined(task, code, say, self._world, surroundings=around, wanted=wanted)
+        return execute_confined(task, code, send, self._world, surroundings=around, wanted=wanted)

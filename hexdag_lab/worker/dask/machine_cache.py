@@ -1,6 +1,7 @@
 """`MachineCache`: the blobs of one lab that the workers of this machine have fetched.
 
-They hold labels. So their folder is private, and lies among those that a sandbox always hides: see `Readable.without`.
+They hold labels. So their folder is private, and lies among those that a sandbox always hides: see
+`ReadablePaths.without`.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, Suspended, Unbegun
 from hexdag_lab.core.runs.attempt import AttemptId, Task
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.process.shared_loop import off_the_loop
 from hexdag_lab.worker.results.recent import SHARE, Recent
@@ -125,7 +125,7 @@ def _seated_attempt(
     upstream: Sequence[AttemptOutcome | Outcomes],
     surroundings: str,
     hurry: bool,
-    world: Services,
+    world: WorkerServices,
 ) -> AttemptOutcome:
     say = reporter.sayer(task, hurry)
     if held.take((reporter.topic, task.run, task.node, task.fence)):
@@ -225,7 +225,7 @@ class _Reporter:
         self._source = blobs or BlobFetcher(topic, worker, partial(self.outbox.say, ""))
         self._plugin = f"{topic}-{id(self)}"  # a plugin of the same name would close this one
         self.line = DirectLine()
-        self.world = Services(
+        self.world = WorkerServices(
             worker=str(worker.name),
             fetch=self._source.get,
             keep=blobs.put if blobs else None,

@@ -21,7 +21,7 @@ from typing import BinaryIO
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.wording import and_more
-from hexdag_lab.core.runs.files import PATTERNS, Files, Site, Stamp, StampKind
+from hexdag_lab.core.runs.files import PATTERNS, Files, LabLocation, Stamp, StampKind
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
@@ -62,7 +62,7 @@ def is_below(path: str, folder: str) -> bool:
 class Disk:
     """The files of this machine, without those of the lab itself. Use one for one attempt or comparison."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: LabLocation) -> None:
         self._site, self._own, self._bytes_left = site, frozenset(site.own), MOST_BYTES
 
     def stamp(self, path: str, kind: StampKind, *, name: str) -> Stamp:

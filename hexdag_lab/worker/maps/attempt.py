@@ -15,26 +15,26 @@ from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, NoRetry, NotAllowed
 from hexdag_lab.core.runs.cases import CaseLeases
-from hexdag_lab.core.runs.items import MAX_DENIED, Each, ItemReport
+from hexdag_lab.core.runs.items import MAX_DENIED, ItemReport, MapInstructions
 from hexdag_lab.core.runs.model_calls import MapReport
 from hexdag_lab.core.runs.run import is_final, retry_delay
 from hexdag_lab.core.runs.shards import ItemLease
 from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, is_keyed_scope
 from hexdag_lab.core.runs.surroundings import RunNotice
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.recorder import detached
-from hexdag_lab.pickling.ship import Loaded
+from hexdag_lab.pickling.ship import LoadedCode
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.serialization.item_source import source_of
 from hexdag_lab.worker.calls import named_arguments
-from hexdag_lab.worker.context import RunContext, Say
+from hexdag_lab.worker.context import RunContext, SendMessage
 from hexdag_lab.worker.failures import ItemsFailed, failure_of
 from hexdag_lab.worker.files.audit_hook import Accesses
-from hexdag_lab.worker.safepoint import Displaced, SafePoints
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.safepoint import AttemptMoved, SafePoints
+from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.scope import StepScope, current_scope
 
 from .calling import ItemCaller, item_parameter, runs_on_loop
@@ -51,7 +51,7 @@ from .threads import Threads
 ASYNC_AT_ONCE, OTHERS_AT_ONCE = 16, 4  #: items, without `concurrency`
 
 
-def earlier_outcomes(each: Each, fetch: stored.ReadBlob) -> dict[str, ItemOutcome]:
+def earlier_outcomes(each: MapInstructions, fetch: stored.ReadBlob) -> dict[str, ItemOutcome]:
     """Return the outcomes of earlier attempts that still count, by the ids of their items."""
     found: dict[str, ItemOutcome] = {}
     for number, batch in enumerate(each.saved):
@@ -78,15 +78,15 @@ class MapAttempt:
 
     def __init__(
         self,
-        loaded: Loaded,
+        loaded: LoadedCode,
         ctx: RunContext,
         arguments: Mapping[str, Any],
         earlier: Mapping[str, ItemOutcome],
         *,
         points: SafePoints,
         accesses: Accesses,
-        world: Services,
-        say: Say,
+        world: WorkerServices,
+        say: SendMessage,
     ) -> None:
         task = ctx.task
         assert task.each is not None
@@ -133,7 +133,7 @@ class MapAttempt:
             self._renames = find_renames(self._items, contents, acted)
         self._threads = Threads()
         self._denied = set[int]()  # the items that try again after a wrong key
-        self._ctx, self._say = ctx, say
+        self._ctx, self._send = ctx, say
         self._cpu: CpuWatch | None = None
         if task.each.could_spread and task.is_in_run and world.has_peers:
             self._cpu = CpuWatch(len(self._items) - len(self._ended))
@@ -143,7 +143,7 @@ class MapAttempt:
             ctx,
             arguments=lambda item: {**others, parameter: item.value},
             node_scope=node_scope,
-            on_pass=lambda item, activity: self._places.watch(item.position, activity),
+            on_pass=lambda item, tracker: self._places.watch(item.position, tracker),
             threads=self._threads,
             accesses=accesses,
             world=world,
@@ -170,11 +170,11 @@ class MapAttempt:
         """Return the results of all items, after `run`.
 
         Raises:
-            Displaced: If the lab has stopped the map before its end.
+            AttemptMoved: If the lab has stopped the map before its end.
             ItemsFailed: If an item has failed.
         """
         if len(self._ended) < len(self._items):
-            raise Displaced
+            raise AttemptMoved
         if (failure := failure_of_map(self._items, self._ended)) is not None:
             raise ItemsFailed(failure)
         return self._source.shaped([self._ended[item.position].value for item in self._items])
@@ -239,7 +239,7 @@ class MapAttempt:
         node = self._ctx.task.node
         text = f'{node} is short of CPU, because its items share one process; to spread them, give it workers="all"'
         self._ctx.log(text)
-        self._say(RunNotice(f"{node} is short of CPU", text))
+        self._send(RunNotice(f"{node} is short of CPU", text))
 
     async def _run_with_retries(self, item: MapItem) -> bool:
         """Return whether an item has ended. It has a place, and gives it up while it waits for a retry."""
@@ -273,7 +273,7 @@ class MapAttempt:
         if item.scope in self._renames.pairs:
             grant = await self._ask_whether_new(item)
             if grant.kind == "stop":
-                self._steps.end_with(Displaced(), grant.why)
+                self._steps.end_with(AttemptMoved(), grant.why)
                 return None
             if grant.kind == "refuse":
                 refusal = NotAllowed(f"it has not started: {grant.why}", rule="step")
@@ -288,11 +288,11 @@ class MapAttempt:
         self._places.watch(item.position, calls)
         scope = StepScope(self._steps, calls)
         pairs = tuple((new, old) for new, old in self._renames.pairs.items() if old)
-        ticket = scope.announce(kind="question", name="key", gone_items=tuple(self._renames.gone), renames=pairs)
+        handle = scope.announce(kind="question", name="key", gone_items=tuple(self._renames.gone), renames=pairs)
         try:
-            return await wait_async(ticket.decision)
+            return await wait_async(handle.decision)
         finally:
-            scope.close(ticket)
+            scope.close(handle)
 
     # -- waits
 
@@ -365,10 +365,10 @@ class MapAttempt:
             replaced=self._steps.gone_items,
         )
 
-    def _stored(self, kept: Kept) -> Kept:
-        if kept.size > values.INLINE and self._keep is not None:
-            return stored.as_blob(kept, self._keep)
-        return kept
+    def _stored(self, ref: ValueRef) -> ValueRef:
+        if ref.size > values.INLINE and self._keep is not None:
+            return stored.as_blob(ref, self._keep)
+        return ref
 
 
 async def _together(*coroutines: Coroutine[Any, Any, None]) -> None:

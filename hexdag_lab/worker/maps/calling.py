@@ -15,19 +15,19 @@ from hexdag_lab.core.base.errors import NoRetry, UnboundParameter
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.wiring import no_item_parameter
 from hexdag_lab.core.runs.budget import OVER_BUDGET
-from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.run import Failure, is_final
-from hexdag_lab.pickling.ship import Loaded, is_async
+from hexdag_lab.pickling.ship import LoadedCode, is_async
 from hexdag_lab.serialization.content_ids import UNSTABLE
 from hexdag_lab.serialization.item_keys import key_text
-from hexdag_lab.support.step_tickets import Activity
+from hexdag_lab.support.step_handles import StepTracker
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.calls import call_callback, named_arguments, validated_input, validated_output, with_positional
 from hexdag_lab.worker.context import RunContext
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.files.audit_hook import Accesses
 from hexdag_lab.worker.process.timeout import RunningCall, call_with_timeout
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
 from hexdag_lab.worker.steps.scope import StepScope
 
@@ -39,7 +39,7 @@ WaitClock = Callable[[], float]
 """Returns the seconds for which an item has waited for people or money."""
 
 
-def item_parameter(loaded: Loaded, node: str, source: str, others: Mapping[str, Any]) -> str:
+def item_parameter(loaded: LoadedCode, node: str, source: str, others: Mapping[str, Any]) -> str:
     """Return the parameter that gets the item. `others` are the remaining arguments. Raises `UnboundParameter`."""
     named = [
         param for param in loaded.parameters.values() if param.kind not in (param.VAR_KEYWORD, param.VAR_POSITIONAL)
@@ -71,16 +71,16 @@ class ItemCaller:
 
     def __init__(
         self,
-        loaded: Loaded,
-        each: Each,
+        loaded: LoadedCode,
+        each: MapInstructions,
         ctx: RunContext,
         *,
         arguments: Callable[[MapItem], dict[str, Any]],
         node_scope: StepScope,
-        on_pass: Callable[[MapItem, Activity], None],
+        on_pass: Callable[[MapItem, StepTracker], None],
         threads: Threads,
         accesses: Accesses,
-        world: Services,
+        world: WorkerServices,
     ) -> None:
         self._loaded, self._timeout, self._ctx, self._task = loaded, each.timeout, ctx, ctx.task
         self._arguments, self._threads, self._accesses = arguments, threads, accesses

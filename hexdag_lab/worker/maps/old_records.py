@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.serialization import stored
 from hexdag_lab.serialization.item_keys import key_text
 
@@ -16,7 +16,7 @@ from .outcomes import ItemOutcome, MapItem
 class OldRecords:
     """The items of the last attempt under those releases; none if there was no such attempt."""
 
-    def __init__(self, each: Each, fetch: stored.ReadBlob) -> None:
+    def __init__(self, each: MapInstructions, fetch: stored.ReadBlob) -> None:
         self._rerun = each.rerun_at
         self._ids: dict[str, str] = {}  # by scope
         self._keys = set[str]()  # the rows of release 0.6 have no ids

@@ -12,7 +12,7 @@ from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import first_few, shortened
 from hexdag_lab.core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import values
 from hexdag_lab.serialization.item_keys import MAX_LABEL, key_text, plain_key
 from hexdag_lab.serialization.value_text import value_text
@@ -81,7 +81,7 @@ EndedItems = dict[int, ItemOutcome]
 # -- for a later attempt
 
 
-def encode_batch(items: Sequence[MapItem], ended: EndedItems) -> Kept:
+def encode_batch(items: Sequence[MapItem], ended: EndedItems) -> ValueRef:
     """Encode some outcomes. In `ended`, one whose value cannot be stored is replaced by a failure."""
     try:
         return _encode(items, ended)  # together, so that a class from a notebook is written only once
@@ -91,7 +91,7 @@ def encode_batch(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     return _encode(items, ended)
 
 
-def _encode(items: Sequence[MapItem], ended: EndedItems) -> Kept:
+def _encode(items: Sequence[MapItem], ended: EndedItems) -> ValueRef:
     rows = []
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]

@@ -9,14 +9,14 @@ from typing import Any
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.surroundings import RunNotice
-from hexdag_lab.pickling.ship import Loaded, is_async, load, traits_of
+from hexdag_lab.pickling.ship import LoadedCode, is_async, load, traits_of
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.source import SourceText
 
 from .shared_objects import conversation_notice
 
 
-def with_own_agents(loaded: Loaded, code: bytes, task: Task, warn: Callable[[RunNotice], object]) -> Loaded:
+def with_own_agents(loaded: LoadedCode, code: bytes, task: Task, warn: Callable[[RunNotice], object]) -> LoadedCode:
     """Return the code of a map so that each item loads its own copy, if it has such an agent. Else warn of it."""
     if task.each is None:
         return loaded

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from hexdag_lab.core.runs.shards import MAX_ASKING
-from hexdag_lab.support.step_tickets import Activity, WaitReason
+from hexdag_lab.support.step_handles import StepTracker, WaitReason
 
 STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
 
@@ -28,7 +28,7 @@ class ItemPlaces:
         self._count, self._on_change, self._on_asking = count, on_change, on_asking
         self._is_one_by_one = count == 1
         self._loop = asyncio.get_running_loop()
-        self._started: dict[int, Activity | None] = {}  # the items that have not ended, with their passes
+        self._started: dict[int, StepTracker | None] = {}  # the items that have not ended, with their passes
         self._holders = set[int]()
         self._waiting: dict[int, WaitReason] = {}
         self._returning = set[int]()  # people have decided, and they come before new items
@@ -102,13 +102,13 @@ class ItemPlaces:
                     self._holders.add(position)
                     turn.set_result(None)
 
-    def watch(self, position: int, activity: Activity) -> None:
+    def watch(self, position: int, tracker: StepTracker) -> None:
         """An item begins a pass."""
         with self._lock:
             self._waiting.pop(position, None)
             self._returning.discard(position)
-            self._started[position] = activity
-        activity.listener = _ItemListener(self, position, activity)
+            self._started[position] = tracker
+        tracker.listener = _ItemListener(self, position, tracker)
 
     def release(self, position: int) -> None:
         """An item has ended a pass, and needs no place until it takes one again."""
@@ -128,9 +128,9 @@ class ItemPlaces:
 
     # -- on the reporting thread
 
-    def note_wait(self, position: int, activity: Activity, kind: WaitReason) -> None:
+    def note_wait(self, position: int, tracker: StepTracker, kind: WaitReason) -> None:
         with self._lock:
-            if self._started.get(position) is not activity:
+            if self._started.get(position) is not tracker:
                 return
             self._moved_at = time.monotonic()
             self._returning.discard(position)
@@ -161,7 +161,7 @@ class ItemPlaces:
         working = [self._started[position] for position in self._holders if position not in self._waiting]
         if not working:
             return all(self._waiting[position] == "money" for position in self._holders)
-        if any(activity is not None and activity.tickets for activity in working):
+        if any(tracker is not None and tracker.handles for tracker in working):
             self._moved_at = time.monotonic()
         return time.monotonic() - self._moved_at >= STUCK_SECONDS
 
@@ -169,10 +169,10 @@ class ItemPlaces:
 class _ItemListener(NamedTuple):
     places: ItemPlaces
     position: int
-    activity: Activity
+    tracker: StepTracker
 
     def note_wait(self, kind: WaitReason) -> None:
-        self.places.note_wait(self.position, self.activity, kind)
+        self.places.note_wait(self.position, self.tracker, kind)
 
     def may_go_on(self) -> bool:
         return self.places.may_go_on(self.position)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from typing import NamedTuple
 
-from hexdag_lab.core.runs.items import Each
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.items import MapInstructions
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored, values
 
 
@@ -14,7 +14,7 @@ class MapPlan(NamedTuple):
     """Some values pickle differently in each process. So the items are identified only once.
 
     Attributes:
-        scope: As in `Each`.
+        scope: As in `MapInstructions`.
         ids: The id of each item, and its scope if that is another.
         todo: The positions of those without an outcome.
         gone_items: As in `StepIntent`.
@@ -27,15 +27,15 @@ class MapPlan(NamedTuple):
     gone_items: list[str]
     renames: tuple[list[str], dict[str, str]] = ([], {})
 
-    def encode(self) -> Kept:
+    def encode(self) -> ValueRef:
         return values.kept("json", json.dumps(self).encode())
 
 
-def has_plan(each: Each | None) -> bool:
+def has_plan(each: MapInstructions | None) -> bool:
     return each is not None and each.shard is not None and each.shard.plan is not None
 
 
-def read_plan(each: Each, fetch: stored.ReadBlob) -> MapPlan | None:
+def read_plan(each: MapInstructions, fetch: stored.ReadBlob) -> MapPlan | None:
     plan = None if each.shard is None else each.shard.plan
     if plan is None or plan.codec != "json":  # it is not signed, so it must not be a pickle
         return None

@@ -16,7 +16,7 @@ from hexdag_lab.core.runs.model_calls import MapReport
 from hexdag_lab.core.runs.run import lacks_setup
 from hexdag_lab.core.runs.shards import MAX_LOSSES, ItemLease, ShardPlan, ShardReport
 from hexdag_lab.core.runs.steps import StepPlace
-from hexdag_lab.worker.safepoint import Displaced
+from hexdag_lab.worker.safepoint import AttemptMoved
 
 from .attempt import MapAttempt
 from .outcomes import ItemOutcome, MapItem
@@ -46,7 +46,7 @@ class ShardAttempt(MapAttempt):
         return ItemProgress(0, is_costly=True, wake_reporter=wake_reporter)
 
     def result(self) -> NoReturn:
-        raise Displaced
+        raise AttemptMoved
 
     async def _run_all(self, todo: deque[MapItem]) -> None:
         progress, places, leased = self._progress, self._places, self._leased
@@ -181,4 +181,4 @@ class ShardAttempt(MapAttempt):
         self._progress.stop()
         self._has_changed.set()
         if self._places.has_waits:  # no decision will reach it any more
-            self._steps.end_with(Displaced(), "its items have gone to another worker")
+            self._steps.end_with(AttemptMoved(), "its items have gone to another worker")

@@ -8,10 +8,10 @@ from contextlib import contextmanager, suppress
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.support.step_tickets import Activity, WaitReason
+from hexdag_lab.support.step_handles import StepTracker, WaitReason
 from hexdag_lab.worker.process.withdrawal import Withdrawal
-from hexdag_lab.worker.safepoint import Displaced
-from hexdag_lab.worker.steps.scope import AttemptSteps, Suspend
+from hexdag_lab.worker.safepoint import AttemptMoved
+from hexdag_lab.worker.steps.scope import AttemptSteps, AttemptSuspended
 
 
 class HeldCase:
@@ -19,7 +19,7 @@ class HeldCase:
 
     Attributes:
         results: Those of its finished stages.
-        steps: Those of its current stage. `activity` is the latest pass of that.
+        steps: Those of its current stage. `tracker` follows its latest pass.
         receives: How many messages and silences that stage has read.
         job: Takes it through its stages.
         has_left: Whether that job has ended. If the case has not, it is given back.
@@ -29,7 +29,7 @@ class HeldCase:
         self.case = case
         self.results = dict(case.results)
         self.steps: CaseSteps | None = None
-        self.activity: Activity | None = None
+        self.tracker: StepTracker | None = None
         self.receives = 0
         self.job: asyncio.Task[None] | None = None
         self.is_stopped = self.has_left = False
@@ -38,22 +38,22 @@ class HeldCase:
 
     @property
     def waits_for(self) -> WaitReason:
-        return "" if self.activity is None else self.activity.wait_kind()
+        return "" if self.tracker is None else self.tracker.wait_kind()
 
     @property
     def receives_of_pass(self) -> int:
-        return 0 if self.activity is None else self.activity.receives
+        return 0 if self.tracker is None else self.tracker.receives
 
     def waited(self) -> float:
-        return 0.0 if self.activity is None else self.activity.waited()
+        return 0.0 if self.tracker is None else self.tracker.waited()
 
     def stop(self, why: str) -> None:
         """Let no further step start. A running action finishes, and so does a stage with `effects=True`."""
         self.is_stopped = True
-        if self.activity is not None:
-            self.activity.why_ended = self.activity.why_ended or why
+        if self.tracker is not None:
+            self.tracker.why_ended = self.tracker.why_ended or why
         if self.steps is not None:
-            self.steps.signal = self.steps.signal or Displaced()
+            self.steps.signal = self.steps.signal or AttemptMoved()
         if self.steps is None or not self.steps.task.effects or self.waits_for:
             self.withdrawal.interrupt()
 
@@ -68,7 +68,7 @@ class CaseSteps(AttemptSteps):
 
     held: HeldCase
 
-    def end_with(self, signal: Suspend | Displaced, why: str) -> None:
+    def end_with(self, signal: AttemptSuspended | AttemptMoved, why: str) -> None:
         self.signal = self.signal or signal
         if self.held.steps is self:  # and not a thread that an earlier stage has left behind
             self.held.stop(why)

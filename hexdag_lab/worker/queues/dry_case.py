@@ -22,12 +22,12 @@ from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallSe
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.ratings import Rating
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.pickling.ship import unpack
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.stand_ins import GIVE_STAND_IN
 
 from .finished import FinishedCase, calls_in, tools_in
@@ -105,7 +105,7 @@ class DryCase:
             return failure.kind == NotAllowed.__name__ or not self._task.proposed_in
         return failure == HAS_EFFECTS
 
-    def finish(self, link: LabLink, world: Services) -> StoredRun:
+    def finish(self, link: LabLink, world: WorkerServices) -> StoredRun:
         """Grade the run, and store its record. Both take time, so call it off the event loop."""
         playback = self.playback
         case = playback.as_case(self.row)
@@ -120,7 +120,7 @@ class DryCase:
         planned = self._recording.planned
         return replace(stored_run, run=_cut(run), planned=planned, parting=playback.parting, is_fresh=playback.is_fresh)
 
-    def _grade(self, case: WholeCase, link: LabLink, world: Services) -> CaseRun:
+    def _grade(self, case: WholeCase, link: LabLink, world: WorkerServices) -> CaseRun:
         recording, task, row = self._recording, self._task, case.row
         if why := self.playback.why_not or self.playback.outage:
             return CaseRun("not_checked", why)
@@ -161,7 +161,7 @@ def _as_asked(step: StepEntry) -> StepEntry:
 def _store(case: WholeCase, run: CaseRun, link: LabLink) -> StoredRun:
     """A blob is kept for as long as a journal names it, so the event lists those that the page needs."""
 
-    def as_blob(kept: Kept) -> Kept:
+    def as_blob(kept: ValueRef) -> ValueRef:
         return kept if kept.inline is None else stored.as_blob(kept, lambda data: link.store(data).sha256)
 
     results = {stage: result.value for stage, result in case.row.results.items() if result.value is not None}

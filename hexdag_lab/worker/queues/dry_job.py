@@ -16,10 +16,10 @@ from hexdag_lab.core.runs.cases import CaseLeases, WalkerReport
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, Grants
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepPlace, Wake
-from hexdag_lab.worker.context import Note, Notes, Say
+from hexdag_lab.worker.context import Note, Notes, SendMessage
 from hexdag_lab.worker.execute import AttemptOutcome
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.dry_guards import guarding
 from hexdag_lab.worker.steps.handed_work import HandedWork, following_work
 
@@ -27,8 +27,8 @@ from .dry_case import NO_RECORDING, DryCase
 
 
 class DryJob:
-    def __init__(self, task: Task, say: Say, world: Services) -> None:
-        self._task, self._tell_lab, self._world = task, say, world
+    def __init__(self, task: Task, send: SendMessage, world: WorkerServices) -> None:
+        self._task, self._tell_lab, self._world = task, send, world
         self._cases = {recording.past.row.key: DryCase(recording, task) for recording in task.recordings}
         self._outside = DryCase(NO_RECORDING, task)  # a shared node, or code that is being loaded
         self._owners: dict[str, DryCase] = {}  # by the id of a step or a call
@@ -38,7 +38,7 @@ class DryJob:
         self._handed = {key: HandedWork(case.playback) for key, case in self._cases.items()}
         self._context = copy_context()
 
-    def run(self, attempt: Callable[[Say, Services], AttemptOutcome]) -> AttemptOutcome:
+    def run(self, attempt: Callable[[SendMessage, WorkerServices], AttemptOutcome]) -> AttemptOutcome:
         with guarding(self._task), following_work(self._task, self._handed):
             return attempt(self._say, self._world._replace(wrap_link=self._wrap, is_outdated=lambda: False))
 

@@ -10,11 +10,11 @@ from hexdag_lab.core.machine.queues.archive import WholeCase
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.runs.action_diff import ActionCall, is_same_but_for_prose
 from hexdag_lab.core.runs.cases import StageResult
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.ship import facts_in
 from hexdag_lab.worker.steps.arguments import describe, digest_of
 
-ReadValue = Callable[[Kept], Any]
+ReadValue = Callable[[ValueRef], Any]
 
 
 class CaseCall(NamedTuple):
@@ -49,7 +49,7 @@ class FinishedCase(NamedTuple):
 
     key: str
     source: str
-    value: Kept | None
+    value: ValueRef | None
     results: Mapping[str, StageResult]
     calls: tuple[CaseCall, ...] = ()
     tools: frozenset[str] = frozenset()

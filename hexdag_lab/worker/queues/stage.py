@@ -23,7 +23,7 @@ from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.calls import call_condition_of_map, named_arguments
-from hexdag_lab.worker.context import Note, RunContext, Say, Skip
+from hexdag_lab.worker.context import Note, RunContext, SendMessage, Skip
 from hexdag_lab.worker.execute import load_code, prepare_code, read_arguments
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.files.audit_hook import Accesses
@@ -32,7 +32,7 @@ from hexdag_lab.worker.maps.outcomes import ItemOutcome, MapItem
 from hexdag_lab.worker.maps.threads import Threads
 from hexdag_lab.worker.process.stdout_capture import Output, printing
 from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.scope import InputIds, StepScope
 
 from .case import CaseSteps, HeldCase
@@ -58,7 +58,7 @@ class _StageCaller(ItemCaller):
         assert scope.calls is not None
         assert scope.calls.place is not None
         scope.calls.place = replace(scope.calls.place, stage=steps.task.node, lease=steps.held.case.leases)
-        scope.attempt, steps.held.activity = steps, scope.calls
+        scope.attempt, steps.held.tracker = steps, scope.calls
         return scope
 
     async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
@@ -73,13 +73,19 @@ class LoadedStage:
     """Creating it loads the code and the shared inputs, so do that before the event loop is involved."""
 
     def __init__(
-        self, stage: StageTask, code: bytes, calls: AttemptCalls, threads: Threads, say: Say, world: Services
+        self,
+        stage: StageTask,
+        code: bytes,
+        calls: AttemptCalls,
+        threads: Threads,
+        send: SendMessage,
+        world: WorkerServices,
     ) -> None:
         task = stage.task
         assert task.each is not None
         self.name, self.each = task.node, task.each
-        self._stage, self._task, self._threads, self._say, self._world = stage, task, threads, say, world
-        loaded, params, self._classes = prepare_code(load_code(task, code, say, world), task, world)
+        self._stage, self._task, self._threads, self._send, self._world = stage, task, threads, send, world
+        loaded, params, self._classes = prepare_code(load_code(task, code, send, world), task, world)
         self._loaded = loaded
         self._ids = ContentIds()
         self.is_async = runs_on_loop(loaded.fn)
@@ -87,9 +93,9 @@ class LoadedStage:
         with made_of(self._classes):
             self._shared = read_arguments(task, params, {}, world)
         self._steps = CaseSteps(task, calls, world.withdrawal, self._classes, None, self._log, self.is_private)
-        self._steps.notify = say
+        self._steps.notify = send
         scope = StepScope(self._steps, calls.scope)
-        ctx = RunContext(task, world.worker, {}, None, say, partial(world.dag, task), lambda state, mark: None, scope)
+        ctx = RunContext(task, world.worker, {}, None, send, partial(world.dag, task), lambda state, mark: None, scope)
         ctx.asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
         ctx.returns = loaded.out_model
         self._caller = _StageCaller(
@@ -98,23 +104,23 @@ class LoadedStage:
             ctx,
             arguments=lambda item: dict(_visit.get().arguments),
             node_scope=scope,
-            on_pass=lambda item, activity: None,
+            on_pass=lambda item, tracker: None,
             threads=threads,
             accesses=Accesses(own_process=False),
             world=world,
         )
 
     def _log(self, text: str) -> None:
-        self._say(Note(time.time(), self.name, self._task.fence, text, attempt=1))
+        self._send(Note(time.time(), self.name, self._task.fence, text, attempt=1))
 
     def _print(self, output: Output) -> None:
         text, stream, left_out, passing = output
-        self._say(Note(time.time(), self.name, self._task.fence, text, None, 1, stream, left_out, passing))
+        self._send(Note(time.time(), self.name, self._task.fence, text, None, 1, stream, left_out, passing))
 
     async def run(self, held: HeldCase) -> StageResult | Failure | None:
         """Return None if the case was stopped."""
         began = time.perf_counter()
-        held.activity = held.steps = None
+        held.tracker = held.steps = None
         held.receives = 0
         try:
             with made_of(self._classes), printing(self._print):

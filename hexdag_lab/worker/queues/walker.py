@@ -21,17 +21,17 @@ from hexdag_lab.core.runs.cases import CaseLeases, StageEnd, WalkerReport
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.shards import MAX_ASKING, ItemLease
 from hexdag_lab.core.runs.steps import Wake
-from hexdag_lab.support.step_tickets import Activity, WaitReason
-from hexdag_lab.worker.context import Say
+from hexdag_lab.support.step_handles import StepTracker, WaitReason
+from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.maps.attempt import ASYNC_AT_ONCE, OTHERS_AT_ONCE
 from hexdag_lab.worker.maps.threads import Threads
 from hexdag_lab.worker.node_calls import calls_of, recording_loading, recording_steps
 from hexdag_lab.worker.reporter.attempt_calls import AttemptCalls
-from hexdag_lab.worker.safepoint import Displaced
-from hexdag_lab.worker.services import Services
-from hexdag_lab.worker.steps.scope import AttemptSteps, StepScope, Suspend
+from hexdag_lab.worker.safepoint import AttemptMoved
+from hexdag_lab.worker.services import WorkerServices
+from hexdag_lab.worker.steps.scope import AttemptSteps, AttemptSuspended, StepScope
 
 from .case import HeldCase
 from .stage import LoadedStage
@@ -41,28 +41,28 @@ GATHER = 0.003  #: seconds for which the end of a stage waits for other news
 MIN_TURN = 1.0  #: seconds for which it takes cases before it closes, so that two queues on one worker both get on
 
 
-def walk(task: Task, say: Say, world: Services) -> AttemptOutcome:
+def walk(task: Task, send: SendMessage, world: WorkerServices) -> AttemptOutcome:
     """Like `execute`, it never raises."""
-    say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    send(ms.Started(time.time(), task.node, task.fence, world.worker))
     try:
-        _load_and_walk(task, say, world)
+        _load_and_walk(task, send, world)
     except BaseException as error:  # loading runs the user's code
         is_withdrawn = world.withdrawal is not None and world.withdrawal.is_requested
-        if not (is_withdrawn or isinstance(error, Suspend | Displaced)):
-            say(ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), world.worker))
+        if not (is_withdrawn or isinstance(error, AttemptSuspended | AttemptMoved)):
+            send(ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), world.worker))
             return NOTHING
-    say(ms.Suspended(time.time(), task.node, task.fence, 0.0, "", None))
+    send(ms.Suspended(time.time(), task.node, task.fence, 0.0, "", None))
     return NOTHING
 
 
-def _load_and_walk(task: Task, say: Say, world: Services) -> None:
+def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None:
     if world.threads is not None:
         world.threads.find_libraries()
-    calls = calls_of(task, say, world, is_private=True)
+    calls = calls_of(task, send, world, is_private=True)
     threads = Threads()
     with recording_loading(calls, world):
         codes = zip(task.stages, task.stage_codes, strict=True)
-        stages = [LoadedStage(stage, code, calls, threads, say, world) for stage, code in codes]
+        stages = [LoadedStage(stage, code, calls, threads, send, world) for stage, code in codes]
     calls.is_private = False
     calls.private_stages = frozenset(stage.name for stage in stages if stage.is_private)
     calls.may_have_acted = True  # so a case waits for money in place
@@ -95,7 +95,7 @@ class CaseWalker:
         self._held: dict[str, HeldCase] = {}  # only the reporting thread changes it
         self._jobs = set[asyncio.Task[None]]()
         self._ends: list[StageEnd] = []
-        self._idle: dict[Activity, WaitReason] = {}
+        self._idle: dict[StepTracker, WaitReason] = {}
         self._has_news = True
         self._is_needed_elsewhere = self._is_over = False
         self._first_lease_at: float | None = None
@@ -182,8 +182,8 @@ class CaseWalker:
 
     def _waiting_in_actions(self) -> set[str]:
         """To give up such a wait would leave the action half done."""
-        activities = (ticket.activity for ticket in list(self._calls.waits.parked.values()))
-        return {each.place.item for each in activities if each.is_in_action and each.place is not None}
+        trackers = (handle.tracker for handle in list(self._calls.waits.parked.values()))
+        return {each.place.item for each in trackers if each.is_in_action and each.place is not None}
 
     def why_keeps_slot(self) -> str:
         if self._waiting_in_actions():
@@ -218,7 +218,7 @@ class CaseWalker:
 
     def _waiting_for(self, reason: WaitReason) -> tuple[str, ...]:
         idle = self._calls.waits.idle
-        return tuple(key for key, held in self._held.items() if held.activity and idle.get(held.activity) == reason)
+        return tuple(key for key, held in self._held.items() if held.tracker and idle.get(held.tracker) == reason)
 
     def take_report(self) -> WalkerReport | None:
         left = [key for key, held in self._held.items() if held.has_left]  # before the ends, which then have theirs
@@ -269,4 +269,4 @@ class CaseWalker:
         held.stop("its case was cancelled, or goes on elsewhere")
         # An action is never interrupted, so the steps that wait inside it have to hear of this from the lab.
         parked = self._calls.waits.parked.values()
-        self._calls.put(Wake(tuple(ticket.id for ticket in parked if ticket.activity.root is held.activity)))
+        self._calls.put(Wake(tuple(handle.id for handle in parked if handle.tracker.root is held.tracker)))

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallText
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import wait_async
 from hexdag_lab.model_calls.listener import HeardCall
 from hexdag_lab.model_calls.recorder import current_recorder
@@ -34,7 +34,7 @@ class AgentLink(NamedTuple):
 
     agent: str
     ask: Callable[[CallIntent], Future[Any]]
-    store: Callable[[bytes], Kept]
+    store: Callable[[bytes], ValueRef]
     item: Any = None
     case: CallScope | None = None
 

@@ -42,17 +42,17 @@ from hexdag_lab.core.runs.model_calls import (
 )
 from hexdag_lab.core.runs.shards import ItemLease
 from hexdag_lab.core.runs.steps import NO_STEPS, StepPlace
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
-from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
+from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableHandle, PacedCall
 from hexdag_lab.model_calls.receipts import bill_for, intent_for, name_for_journal, options_of, receipt_for, route_of
 from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from hexdag_lab.model_calls.request import ModelRequest, schema_order
 from hexdag_lab.model_calls.response import ResponseReader
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter
 from hexdag_lab.support.interpreter_settings import garbage
-from hexdag_lab.support.step_tickets import Activity, Decision, StepTicket, Ticket
+from hexdag_lab.support.step_handles import AnyStepHandle, Decision, StepHandle, StepTracker
 
 from .gathering import LINGER, MAX_LINGER, TOOL_CROWD, let_news_gather
 from .waits import AttemptWaits, StepNews, ToolEnded
@@ -84,8 +84,8 @@ class LabLink(NamedTuple):
     """
 
     report: Callable[[CallReport], Grants | None]
-    store: Callable[[bytes], Kept]
-    fetch: Callable[[Kept], bytes]
+    store: Callable[[bytes], ValueRef]
+    fetch: Callable[[ValueRef], bytes]
     complain: Callable[[str], None]
     show: Callable[[str, str], None]
     warn_of_price: Callable[[str], None]
@@ -106,7 +106,7 @@ class MapReports(Protocol):
         """The lab has not answered."""
 
 
-class CallScope(Activity):
+class CallScope(StepTracker):
     """The `Recorder` of a node, of one try of an item, or of the inside of a tool.
 
     Attributes:
@@ -150,16 +150,16 @@ class CallScope(Activity):
         failures = self.failures + earlier_tries
         return CallScope(self.attempt, self.item, item_id, failures, scope=scope, outer=self, is_action=is_action)
 
-    def begin(self, request: ModelRequest) -> AttemptTicket | None:
+    def begin(self, request: ModelRequest) -> AttemptCallHandle | None:
         if os.getpid() != self.attempt.pid:  # a fork has no connection to the lab
             return None
         self.has_called_model = True
-        ticket = AttemptTicket(self, request)
-        self.attempt.put(ticket)
-        return ticket
+        handle = AttemptCallHandle(self, request)
+        self.attempt.put(handle)
+        return handle
 
-    def begin_retrieval(self, request: ModelRequest) -> RetrievalTicket | None:
-        return RetrievalTicket(self, request) if os.getpid() == self.attempt.pid else None
+    def begin_retrieval(self, request: ModelRequest) -> RetrievalHandle | None:
+        return RetrievalHandle(self, request) if os.getpid() == self.attempt.pid else None
 
     def complain(self, text: str) -> None:
         self.attempt.link.complain(text)
@@ -183,7 +183,7 @@ def _request_key(scope: str, digest: str, number: int) -> str:
     return sha256(json.dumps([scope, digest, number]).encode()).hexdigest()[:24]
 
 
-class AttemptTicket(Ticket, PaceableTicket):
+class AttemptCallHandle(AnyStepHandle, PaceableHandle):
     """One call. Its caller only uses `decision`, `show` and `end`; the rest belongs to the reporting thread."""
 
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
@@ -217,7 +217,7 @@ class AttemptTicket(Ticket, PaceableTicket):
         return ended.recorded
 
 
-class RetrievalTicket:
+class RetrievalHandle:
     """A request for the response of an earlier call. It is no step, and only its usage is reported."""
 
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
@@ -237,20 +237,20 @@ class RetrievalTicket:
 
 
 class _Retrieved(NamedTuple):
-    ticket: RetrievalTicket
+    handle: RetrievalHandle
     end: CallEnd
     recorded: Future[None]
 
 
 class _Ended(NamedTuple):
-    ticket: AttemptTicket
+    handle: AttemptCallHandle
     end: CallEnd | None
     seconds: float
     recorded: Future[None]
 
 
 class _Replayed(NamedTuple):
-    ticket: AttemptTicket
+    handle: AttemptCallHandle
     receipt: CallReceipt
     response: MadeResponse
 
@@ -260,7 +260,9 @@ class _AgentIntent(NamedTuple):
     grant: Future[CallGrant]
 
 
-_News = AttemptTicket | _Ended | _Retrieved | _Replayed | _AgentIntent | CallReceipt | StepNews | Future[None] | None
+_News = (
+    AttemptCallHandle | _Ended | _Retrieved | _Replayed | _AgentIntent | CallReceipt | StepNews | Future[None] | None
+)
 """A future is set after the next report. None only asks for a look at the map and the waits."""
 
 
@@ -301,8 +303,8 @@ class AttemptCalls:
         self.is_private, self._notes_routes = is_private, notes_routes
         self.private_stages = frozenset[str]()
         self._news: SimpleQueue[_News] = SimpleQueue()
-        self._waiting: list[AttemptTicket] = []
-        self._in_flight = set[AttemptTicket]()
+        self._waiting: list[AttemptCallHandle] = []
+        self._in_flight = set[AttemptCallHandle]()
         self._call_seconds = 0.0  # of the latest call
         self._collects_rarely = False
         self._known_routes: set[tuple[str, ...]] = set()
@@ -343,7 +345,7 @@ class AttemptCalls:
     def waits_in_place(self) -> bool:
         return self.may_wait and self.may_have_acted
 
-    def why_stopped(self, scope: Activity) -> str:
+    def why_stopped(self, scope: StepTracker) -> str:
         """Return why a call of an item, which has waited, is not to be sent any more."""
         if scope.is_in_action:
             return ""
@@ -351,9 +353,9 @@ class AttemptCalls:
             return "its map has ended"
         return self.waits.why_stopped or scope.root.why_ended
 
-    def show(self, ticket: AttemptTicket, text: str) -> None:
-        if self.settings.models.text and not ticket.scope.is_private:
-            self.link.show(ticket.id, encodable(masked_known(text, ticket.request.secrets)))
+    def show(self, handle: AttemptCallHandle, text: str) -> None:
+        if self.settings.models.text and not handle.scope.is_private:
+            self.link.show(handle.id, encodable(masked_known(text, handle.request.secrets)))
 
     def reserve_for_agent(self, intent: CallIntent) -> Future[CallGrant]:
         """Ask once for the money of an `LLMAgent` that runs the node."""
@@ -415,7 +417,7 @@ class AttemptCalls:
             until = time.monotonic() + (MAX_LINGER if self._released >= TOOL_CROWD else 0.0)
             while not self._news.empty() or time.monotonic() < until:
                 news.append(self._news.get(timeout=LINGER))
-        self._released = sum(isinstance(each, StepTicket | ToolEnded) for each in news)
+        self._released = sum(isinstance(each, StepHandle | ToolEnded) for each in news)
         self._has_tools = self._has_tools or self._released > 0
         news[:0], self._waiting = self._waiting, []
         with self._lock:
@@ -428,33 +430,33 @@ class AttemptCalls:
     def _report(self, news: list[_News]) -> None:
         ended = [each for each in news if isinstance(each, _Ended)]
         for each in ended:
-            self._in_flight.discard(each.ticket)
+            self._in_flight.discard(each.handle)
             self._call_seconds = each.seconds
         replayed = [each for each in news if isinstance(each, _Replayed)]
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
         receipts += self._uncounted_in(news)
         receipts += filter(None, (self._bill_of(each) for each in news if isinstance(each, _Retrieved)))
-        given_up = {each.ticket for each in ended if each.end is None}
-        for ticket in given_up:
-            self.waits.unpark(ticket)
+        given_up = {each.handle for each in ended if each.end is None}
+        for handle in given_up:
+            self.waits.unpark(handle)
         self._has_steps = self._has_steps or any(isinstance(each, StepNews) for each in news)
         asking = [*self.waits.hear(news), *news] if self._has_steps else news
-        tickets = [each for each in asking if isinstance(each, AttemptTicket) and each not in given_up]
-        tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]
+        handles = [each for each in asking if isinstance(each, AttemptCallHandle) and each not in given_up]
+        handles = [handle for handle in handles if not self._refuse_after_refusal(handle)]
         report = CallReport(
-            intents=(*map(self._intent_of, tickets), *(each.intent for each in of_agents)),
+            intents=(*map(self._intent_of, handles), *(each.intent for each in of_agents)),
             receipts=tuple(receipts),
-            unsent=tuple(ticket.id for ticket in given_up),
-            routes=tuple(filter(None, (self._new_route(ticket.request) for ticket in tickets))),
+            unsent=tuple(handle.id for handle in given_up),
+            routes=tuple(filter(None, (self._new_route(handle.request) for handle in handles))),
             steps=self.waits.report(news) if self._has_steps else NO_STEPS,
         )
         grants = self._send(report)
         if self._has_steps:
             self.waits.follow(grants.steps, news)
-        for ticket, grant in zip(tickets, grants.calls, strict=False):
-            self._follow(ticket, grant)
-        for asked, grant in zip(of_agents, grants.calls[len(tickets) :], strict=True):
+        for handle, grant in zip(handles, grants.calls, strict=False):
+            self._follow(handle, grant)
+        for asked, grant in zip(of_agents, grants.calls[len(handles) :], strict=True):
             asked.grant.set_result(grant)
         _release_callers(news)
 
@@ -466,13 +468,13 @@ class AttemptCalls:
         return receipts
 
     def _bill_of(self, retrieved: _Retrieved) -> CallReceipt | None:
-        ticket, end, _ = retrieved
-        bill = bill_for(uuid4().hex, ticket.request, end, self.settings.models)
+        handle, end, _ = retrieved
+        bill = bill_for(uuid4().hex, handle.request, end, self.settings.models)
         if bill is None:
             return None
-        batch = self._store([CallTexts.of(ticket.request, end.response)])
+        batch = self._store([CallTexts.of(handle.request, end.response)])
         text = None if batch is None else CallText(batch)
-        return replace(bill, text=text, is_private=ticket.scope.is_private)
+        return replace(bill, text=text, is_private=handle.scope.is_private)
 
     def _send(self, report: CallReport) -> Grants:
         """Add the news of the map and of the waits to a report, and return the lab's reply."""
@@ -499,27 +501,27 @@ class AttemptCalls:
             raise HexdagError("the lab is closed")
         return grants
 
-    def _intent_of(self, ticket: AttemptTicket) -> CallIntent:
-        if ticket.intent is not None:
-            return ticket.intent
-        request, scope, models = ticket.request, ticket.scope, self.settings.models
+    def _intent_of(self, handle: AttemptCallHandle) -> CallIntent:
+        if handle.intent is not None:
+            return handle.intent
+        request, scope, models = handle.request, handle.scope, self.settings.models
         of_request = request.unordered_digest()
-        ticket.place = of_request, scope.take_count(of_request, partial(scope.key_of, of_request))
-        key = scope.key_of(*ticket.place)
+        handle.place = of_request, scope.take_count(of_request, partial(scope.key_of, of_request))
+        key = scope.key_of(*handle.place)
         digest = key if models.text else ""
         self.has_unrecorded_calls = not (models.text and models.replay)
-        intent = intent_for(ticket.id, request, models)
+        intent = intent_for(handle.id, request, models)
         scope.has_priced_calls |= intent.amount is not None
-        ticket.intent = replace(
+        handle.intent = replace(
             intent,
             digest=digest,
             item=scope.item,
             item_failures=scope.failures,
             place=scope.place,
             step=key,
-            old_step=scope.old_key_of(*ticket.place),
+            old_step=scope.old_key_of(*handle.place),
         )
-        return ticket.intent
+        return handle.intent
 
     def _new_route(self, request: ModelRequest) -> ModelRoute | None:
         if not self._notes_routes:
@@ -530,94 +532,94 @@ class AttemptCalls:
         self._known_routes.add(use)
         return route_of(request)
 
-    def _follow(self, ticket: AttemptTicket, grant: CallGrant) -> None:
+    def _follow(self, handle: AttemptCallHandle, grant: CallGrant) -> None:
         if grant.kind == "refuse" and self.waits_in_place:
-            ticket.decision.delay()
+            handle.decision.delay()
             self._has_steps = True
-            self.waits.park(ticket, "money")
+            self.waits.park(handle, "money")
             return
-        if ticket.waits_for:
-            self.waits.unpark(ticket)
+        if handle.waits_for:
+            self.waits.unpark(handle)
         if grant.kind == "send":
-            self._in_flight.add(ticket)
-            ticket.sent_at = time.monotonic()
-            ticket.decision.set_result(None)
+            self._in_flight.add(handle)
+            handle.sent_at = time.monotonic()
+            handle.decision.set_result(None)
         elif grant.kind == "wait":
-            self._waiting.append(ticket)
+            self._waiting.append(handle)
         elif grant.recorded is not None:
-            self._replay(ticket, grant.recorded)
+            self._replay(handle, grant.recorded)
         else:
-            ticket.scope.root.is_over_budget |= grant.kind == "fail" and not ticket.scope.refusal
-            self._refuse(ticket, grant.why)
+            handle.scope.root.is_over_budget |= grant.kind == "fail" and not handle.scope.refusal
+            self._refuse(handle, grant.why)
 
-    def _refuse(self, ticket: AttemptTicket, why: str) -> None:
-        ticket.close()
-        self.waits.unpark(ticket)
-        scope = ticket.scope
-        digest = ticket.request.digest()
+    def _refuse(self, handle: AttemptCallHandle, why: str) -> None:
+        handle.close()
+        self.waits.unpark(handle)
+        scope = handle.scope
+        digest = handle.request.digest()
         scope.refusal = scope.refusal or why
         scope.refusals[digest] += 1
         if scope.refusals[digest] > MAX_REFUSALS:
-            ticket.decision.set_exception(RetriesStopped(why))
+            handle.decision.set_exception(RetriesStopped(why))
         else:
-            ticket.decision.set_result(MadeResponse.refusal(ticket.request, OUT_OF_MONEY, why))
+            handle.decision.set_result(MadeResponse.refusal(handle.request, OUT_OF_MONEY, why))
 
-    def _refuse_after_refusal(self, ticket: AttemptTicket) -> bool:
+    def _refuse_after_refusal(self, handle: AttemptCallHandle) -> bool:
         """Code that has swallowed a refusal goes on with a wrong value, so its further calls would be paid in vain."""
-        may_finish = ticket.scope.is_in_action and not ticket.waits_for
-        if (why := self.waits.why_stopped or ticket.scope.root.why_ended) and not may_finish:
-            self._news.put(_Ended(ticket, None, 0.0, Future()))
-            self.waits.unpark(ticket)
-            ticket.decision.set_exception(RetriesStopped(why))
+        may_finish = handle.scope.is_in_action and not handle.waits_for
+        if (why := self.waits.why_stopped or handle.scope.root.why_ended) and not may_finish:
+            self._news.put(_Ended(handle, None, 0.0, Future()))
+            self.waits.unpark(handle)
+            handle.decision.set_exception(RetriesStopped(why))
             return True
-        if not ticket.scope.refusal or (ticket.intent is not None and not ticket.waits_for):
+        if not handle.scope.refusal or (handle.intent is not None and not handle.waits_for):
             return False
-        self._refuse(ticket, ticket.scope.refusal)
+        self._refuse(handle, handle.scope.refusal)
         return True
 
-    def _replay(self, ticket: AttemptTicket, recorded: CallReceipt) -> None:
-        assert ticket.intent is not None
+    def _replay(self, handle: AttemptCallHandle, recorded: CallReceipt) -> None:
+        assert handle.intent is not None
         assert recorded.text is not None
         try:
             texts = self._reader.read(recorded.text)
         except (HexdagError, OSError, ValueError) as error:
             self._complain(f"a recorded answer cannot be read, so its call is sent again: {error}")
-            ticket.intent = replace(ticket.intent, is_fresh=True)
-            self._news.put(ticket)
+            handle.intent = replace(handle.intent, is_fresh=True)
+            self._news.put(handle)
             return
-        order = schema_order(ticket.request.content)
-        if not ticket.intent.digest.endswith(order) and order != schema_order(texts.request.encode()):
+        order = schema_order(handle.request.content)
+        if not handle.intent.digest.endswith(order) and order != schema_order(texts.request.encode()):
             # The first order of a schema has the plain digest, as in stored runs. Each further one has its own.
-            ticket.intent = replace(ticket.intent, digest=ticket.intent.digest + order)
-            self._news.put(ticket)
+            handle.intent = replace(handle.intent, digest=handle.intent.digest + order)
+            self._news.put(handle)
             return
-        self._note_price(ticket.scope, recorded)
+        self._note_price(handle.scope, recorded)
         self.may_have_acted |= bool(recorded.tools)
-        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=ticket.scope.is_private)
+        receipt = replace(recorded, id=handle.id, replayed=True, seconds=0.0, is_private=handle.scope.is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
-        self._news.put(_Replayed(ticket, receipt, response))
+        self._news.put(_Replayed(handle, receipt, response))
 
     def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
         receipts: list[tuple[CallReceipt, bool]] = []
         texts: list[CallTexts] = []
-        for ticket, end, seconds, _ in ended:
+        for handle, end, seconds, _ in ended:
             receipt = (
-                None if end is None else receipt_for(ticket.id, ticket.request, end, self.settings.models, seconds)
+                None if end is None else receipt_for(handle.id, handle.request, end, self.settings.models, seconds)
             )
             if receipt is None or receipt.error:
-                ticket.scope.free_count(*ticket.place)
+                handle.scope.free_count(*handle.place)
             if receipt is None or end is None:
                 continue
-            self._note_price(ticket.scope, receipt)
+            self._note_price(handle.scope, receipt)
             self.has_answers |= not receipt.error
-            ticket.scope.root.is_denied = bool(receipt.error) and is_denied(end.response)
+            handle.scope.root.is_denied = bool(receipt.error) and is_denied(end.response)
             if end.response is not None and end.response.answer.tools:
                 self.may_have_acted = True
-                names = (name_for_journal(tool.name, ticket.request) for tool in end.response.answer.tools.values())
+                names = (name_for_journal(tool.name, handle.request) for tool in end.response.answer.tools.values())
                 receipt = replace(receipt, tools=tuple(names))
-            texts.append(CallTexts.of(ticket.request, end.response))
+            texts.append(CallTexts.of(handle.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
-            receipts.append((replace(receipt, is_private=ticket.scope.is_private), is_whole and not receipt.error))
+            receipts.append((replace(receipt, is_private=handle.scope.is_private), is_whole and not receipt.error))
         batch = self._store(texts)
         if batch is None:
             return [receipt for receipt, _ in receipts]
@@ -634,7 +636,7 @@ class AttemptCalls:
         if receipt.cost is None and self.settings.has_budget and self._is_first(f"price of {receipt.model}"):
             self.link.warn_of_price(receipt.model)
 
-    def _store(self, texts: list[CallTexts]) -> Kept | None:
+    def _store(self, texts: list[CallTexts]) -> ValueRef | None:
         if not texts or not self.settings.models.text:
             return None
         try:
@@ -653,7 +655,7 @@ class AttemptCalls:
         self._writer.stop_sharing()
         self.waits.fail(why, news)
         for each in news:
-            if isinstance(each, AttemptTicket) and not each.decision.done():
+            if isinstance(each, AttemptCallHandle) and not each.decision.done():
                 self._follow(each, CallGrant("refuse", why=why) if is_blocked else CallGrant("send"))
             elif isinstance(each, _AgentIntent) and not each.grant.done():
                 each.grant.set_result(CallGrant("refuse", why=why))
@@ -672,10 +674,13 @@ class AttemptCalls:
 def _release_callers(news: list[_News]) -> None:
     for each in news:
         if isinstance(each, _Replayed | _Ended):
-            each.ticket.close()
+            each.handle.close()
         if isinstance(each, _Replayed):
-            each.ticket.decision.set_result(each.response)
+            each.handle.decision.set_result(each.response)
         elif isinstance(each, _Ended | _Retrieved):
             each.recorded.set_result(None)
         elif isinstance(each, Future):
             each.set_result(None)
+
+
+AttemptTicket = AttemptCallHandle  # its name until 0.8

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple, Protocol
 
 from hexdag_lab.core.runs.steps import NO_STEPS, StepEnd, StepGrant, StepOutcome, StepPlace, StepReport, Wake
-from hexdag_lab.support.step_tickets import Activity, StepTicket, Ticket, WaitReason
+from hexdag_lab.support.step_handles import AnyStepHandle, StepHandle, StepTracker, WaitReason
 
 REMIND_INTERVAL = 5.0  #: seconds between two questions whether a `Wake` was lost
 QUIET_SECONDS = 0.3  #: without a new step, after which the tasks of a scope are taken to have repeated all they will
@@ -22,7 +22,7 @@ MAX_HOLD = 10.0  #: seconds after which a scope counts as quiet although it is n
 class ToolEnded(NamedTuple):
     """A tool has run. `recorded` gets why the lab has not journaled that; empty if it has."""
 
-    ticket: StepTicket
+    handle: StepHandle
     outcome: StepOutcome
     recorded: Future[str]
 
@@ -30,10 +30,10 @@ class ToolEnded(NamedTuple):
 class Abandoned(NamedTuple):
     """The caller of a step has gone, and nothing has run."""
 
-    ticket: StepTicket
+    handle: StepHandle
 
 
-StepNews = StepTicket | ToolEnded | Abandoned | StepPlace | Wake
+StepNews = StepHandle | ToolEnded | Abandoned | StepPlace | Wake
 """A place is that of a pass that has ended."""
 
 
@@ -57,18 +57,18 @@ class AttemptWaits:
         why_stopped: Any thread may set it. No step starts afterwards, and the requests stay open.
     """
 
-    def __init__(self, node: Activity) -> None:
+    def __init__(self, node: StepTracker) -> None:
         self._node = node
         self.of_map: MapWaits | None = None
         self.on_idle: Callable[[bool], None] = lambda is_idle: None
         self.why_stopped = ""
         self.is_idle = self._is_known_as_idle = False
-        self.parked: dict[str, Ticket] = {}
-        self._woken: dict[str, StepTicket] = {}  # they wait for room in their map
-        self._held: dict[str, StepTicket] = {}  # they are announced again
-        self._announced: list[StepTicket] = []
-        self.idle: dict[Activity, WaitReason] = {}
-        self._moved_at: dict[Activity, float] = {}  # of the passes that have a held step
+        self.parked: dict[str, AnyStepHandle] = {}
+        self._woken: dict[str, StepHandle] = {}  # they wait for room in their map
+        self._held: dict[str, StepHandle] = {}  # they are announced again
+        self._announced: list[StepHandle] = []
+        self.idle: dict[StepTracker, WaitReason] = {}
+        self._moved_at: dict[StepTracker, float] = {}  # of the passes that have a held step
         self._reminded_at = time.monotonic()
         self._is_reminding = False
 
@@ -81,26 +81,26 @@ class AttemptWaits:
     def has_news(self) -> bool:
         return self.is_idle != self._is_known_as_idle
 
-    def park(self, ticket: Ticket, kind: WaitReason) -> None:
-        ticket.set_wait(kind)
-        self.parked[ticket.id] = ticket
+    def park(self, handle: AnyStepHandle, kind: WaitReason) -> None:
+        handle.set_wait(kind)
+        self.parked[handle.id] = handle
 
-    def unpark(self, ticket: Ticket) -> None:
-        ticket.set_wait("")
-        for tickets in (self.parked, self._woken, self._held):
-            tickets.pop(ticket.id, None)
+    def unpark(self, handle: AnyStepHandle) -> None:
+        handle.set_wait("")
+        for handles in (self.parked, self._woken, self._held):
+            handles.pop(handle.id, None)
 
-    def hear(self, news: Sequence[object]) -> list[Ticket]:
+    def hear(self, news: Sequence[object]) -> list[AnyStepHandle]:
         """Call this first for each report. Return the calls that are to ask for their money again."""
         now = time.monotonic()
         wakes = [each for each in news if isinstance(each, Wake)]
         for wake in wakes:
             self._is_known_as_idle = False
             woken = map(self.parked.get, wake.steps)
-            self._woken |= {ticket.id: ticket for ticket in woken if isinstance(ticket, StepTicket)}
+            self._woken |= {handle.id: handle for handle in woken if isinstance(handle, StepHandle)}
         for each in news if self._moved_at else ():
-            if isinstance(each, Ticket) and each.activity in self._moved_at:
-                self._moved_at[each.activity] = now
+            if isinstance(each, AnyStepHandle) and each.tracker in self._moved_at:
+                self._moved_at[each.tracker] = now
         has_resumed = any(wake.has_resumed for wake in wakes)
         if has_resumed and self.of_map is not None:
             self.of_map.note_resumed()
@@ -109,23 +109,23 @@ class AttemptWaits:
             self._reminded_at = now
         if not (has_resumed or self._is_reminding or self.why_stopped):
             return []
-        return [ticket for ticket in self.parked.values() if ticket.waits_for == "money"]
+        return [handle for handle in self.parked.values() if handle.waits_for == "money"]
 
     def report(self, news: Sequence[object]) -> StepReport:
         """Return what there is to say. `follow` or `fail` has to come next."""
-        abandoned = [each.ticket for each in news if isinstance(each, Abandoned)]
-        dropped = tuple(ticket.id for ticket in abandoned if not (self.why_stopped and ticket.has_request))
-        for ticket in abandoned:
-            self._decide(ticket, StepGrant("refuse", why="the node or item that has started it has ended"))
-        new = [each for each in news if isinstance(each, StepTicket) and not each.decision.done()]
+        abandoned = [each.handle for each in news if isinstance(each, Abandoned)]
+        dropped = tuple(handle.id for handle in abandoned if not (self.why_stopped and handle.has_request))
+        for handle in abandoned:
+            self._decide(handle, StepGrant("refuse", why="the node or item that has started it has ended"))
+        new = [each for each in news if isinstance(each, StepHandle) and not each.decision.done()]
         self._announced = self._take_ready() + new
         if self.why_stopped:
             self._decide_all(StepGrant("stop", why=self.why_stopped))
         self.look()
-        waiting = (id_ for id_, ticket in self.parked.items() if ticket.waits_for == "people")
+        waiting = (id_ for id_, handle in self.parked.items() if handle.waits_for == "people")
         report = StepReport(
-            intents=tuple(ticket.intent for ticket in self._announced),
-            ends=tuple(StepEnd(each.ticket.id, each.outcome) for each in news if isinstance(each, ToolEnded)),
+            intents=tuple(handle.intent for handle in self._announced),
+            ends=tuple(StepEnd(each.handle.id, each.outcome) for each in news if isinstance(each, ToolEnded)),
             dropped=dropped,
             waiting=tuple(waiting) if self._is_reminding else (),
             ended_passes=tuple(each for each in news if isinstance(each, StepPlace)),
@@ -137,70 +137,70 @@ class AttemptWaits:
         self._is_known_as_idle = self.is_idle
         return replace(report, is_idle=True) if self.is_idle else report
 
-    def _take_ready(self) -> list[StepTicket]:
+    def _take_ready(self) -> list[StepHandle]:
         ready = list(self._held.values())
-        for ticket in self._woken.values():
-            listener = ticket.activity.root.listener
+        for handle in self._woken.values():
+            listener = handle.tracker.root.listener
             if listener is None or listener.may_go_on():
-                ready.append(ticket)
-        for ticket in ready:
-            self.unpark(ticket)
+                ready.append(handle)
+        for handle in ready:
+            self.unpark(handle)
         return ready
 
     def follow(self, grants: Sequence[StepGrant], news: Sequence[object]) -> None:
         """The lab has journaled a report."""
         announced, self._announced = self._announced, []
-        for ticket, grant in zip(announced, grants, strict=True):
+        for handle, grant in zip(announced, grants, strict=True):
             if grant.kind == "park":
-                if ticket.intent.kind == "question" and not ticket.has_request:
-                    ticket.activity.questions.append(ticket)
-                ticket.has_request = True
-                ticket.decision.delay()
-                self.park(ticket, "people")
+                if handle.intent.kind == "question" and not handle.has_request:
+                    handle.tracker.questions.append(handle)
+                handle.has_request = True
+                handle.decision.delay()
+                self.park(handle, "people")
             elif grant.kind == "again":
-                self._hold(ticket)
+                self._hold(handle)
             else:
-                ticket.has_request &= grant.kind == "stop"
-                self._decide(ticket, grant)
+                handle.has_request &= grant.kind == "stop"
+                self._decide(handle, grant)
         if not self._held:
             self._moved_at.clear()
         _release_tools(news, "")
 
-    def _hold(self, ticket: StepTicket) -> None:
+    def _hold(self, handle: StepHandle) -> None:
         now = time.monotonic()
-        ticket.held_at = ticket.held_at or now
-        moved_at = max(ticket.held_at, self._moved_at.setdefault(ticket.activity, now))
-        if now - moved_at >= QUIET_SECONDS or now - ticket.held_at >= MAX_HOLD:
-            ticket.intent = replace(ticket.intent, is_quiet=True, arguments=ticket.arguments)
-        ticket.decision.delay()
-        self._held[ticket.id] = ticket
+        handle.held_at = handle.held_at or now
+        moved_at = max(handle.held_at, self._moved_at.setdefault(handle.tracker, now))
+        if now - moved_at >= QUIET_SECONDS or now - handle.held_at >= MAX_HOLD:
+            handle.intent = replace(handle.intent, is_quiet=True, arguments=handle.arguments)
+        handle.decision.delay()
+        self._held[handle.id] = handle
 
     def fail(self, why: str, news: Sequence[object]) -> None:
         """The lab has not answered. Unlike a call of a model, no tool goes on without it."""
-        tickets = [*self._announced, *(each for each in news if isinstance(each, StepTicket))]
+        handles = [*self._announced, *(each for each in news if isinstance(each, StepHandle))]
         self._announced = []
-        for ticket in tickets:
-            self._decide(ticket, StepGrant("refuse", why=why))
+        for handle in handles:
+            self._decide(handle, StepGrant("refuse", why=why))
         _release_tools(news, why)
 
     def _decide_all(self, grant: StepGrant) -> None:
         """An action that runs may still read."""
-        tickets = [*self._announced, *(each for each in self.parked.values() if isinstance(each, StepTicket))]
-        self._announced = [each for each in tickets if each.activity.is_in_action and each.intent.kind == "read_only"]
-        for ticket in tickets:
-            if ticket not in self._announced:
-                self._decide(ticket, grant)
+        handles = [*self._announced, *(each for each in self.parked.values() if isinstance(each, StepHandle))]
+        self._announced = [each for each in handles if each.tracker.is_in_action and each.intent.kind == "read_only"]
+        for handle in handles:
+            if handle not in self._announced:
+                self._decide(handle, grant)
 
-    def _decide(self, ticket: StepTicket, grant: StepGrant) -> None:
-        self.unpark(ticket)
-        if not ticket.decision.done():
-            ticket.decision.set_result(grant)
+    def _decide(self, handle: StepHandle, grant: StepGrant) -> None:
+        self.unpark(handle)
+        if not handle.decision.done():
+            handle.decision.set_result(grant)
 
     def look(self) -> None:
         """Tell the items and the attempt whose waits have begun or ended."""
         if not (self.parked or self.idle):
             return
-        roots = {ticket.activity.root for ticket in self.parked.values()}
+        roots = {handle.tracker.root for handle in self.parked.values()}
         moved = [root for root in roots.union(self.idle) if root.has_moved]  # a hundred others may wait for days
         before = self.idle
         idle = dict(self.idle)

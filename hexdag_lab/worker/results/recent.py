@@ -12,7 +12,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.process.system_memory import Memory, control_groups
 
@@ -29,8 +29,8 @@ def headroom() -> float:
     return min(room.free - RESERVE * room.limit for room in Memory(control_groups()).rooms())
 
 
-def _key(kept: Kept) -> tuple[str, ...]:
-    return kept.codec, *kept.blobs
+def _key(ref: ValueRef) -> tuple[str, ...]:
+    return ref.codec, *ref.blobs
 
 
 @dataclass(slots=True)
@@ -50,24 +50,24 @@ class Recent:
         self._lock = threading.Lock()
         self._tended = False
 
-    def get(self, kept: Kept) -> Original | None:
+    def get(self, ref: ValueRef) -> Original | None:
         """Return a result if it is here. Use it only through `copy`."""
         with self._lock:
-            entry = self._entries.get(_key(kept))
+            entry = self._entries.get(_key(ref))
             if entry is None:
                 return None
-            self._entries.move_to_end(_key(kept))
+            self._entries.move_to_end(_key(ref))
             entry.used = time.monotonic()
             return entry.original
 
-    def add(self, kept: Kept, original: Original) -> bool:
+    def add(self, ref: ValueRef, original: Original) -> bool:
         """Keep a result if it is large and there is room. Returns whether it is kept, and so must not be changed."""
         size = original.size
-        if not kept.blobs or not SMALLEST <= size <= self._limit or self._room() < 0:
+        if not ref.blobs or not SMALLEST <= size <= self._limit or self._room() < 0:
             return False
         with self._lock:
-            self._entries.setdefault(_key(kept), _Entry(original, size, time.monotonic()))
-            self._entries.move_to_end(_key(kept))
+            self._entries.setdefault(_key(ref), _Entry(original, size, time.monotonic()))
+            self._entries.move_to_end(_key(ref))
             while len(self._entries) > MOST or sum(entry.size for entry in self._entries.values()) > self._limit:
                 self._entries.popitem(last=False)
             if not self._tended:

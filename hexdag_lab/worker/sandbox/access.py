@@ -1,4 +1,4 @@
-"""The files that confined code may use. The sandbox, a study's terms and its warnings all ask `Readable`."""
+"""The files that confined code may use. The sandbox, a study's terms and its warnings all ask `ReadablePaths`."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class Readable:
+class ReadablePaths:
     """The files that confined code can read. All paths are absolute, and only those in `spelled` have links.
 
     Attributes:
@@ -79,20 +79,20 @@ class Readable:
     hidden: frozenset[str] = frozenset()
 
     @classmethod
-    def of(cls, read: Iterable[str], directory: str) -> Readable:
+    def of(cls, read: Iterable[str], directory: str) -> ReadablePaths:
         """Resolve the paths of a `Sandbox`, which are relative to `directory`. This searches their folders."""
         editable = _editable()
         code = frozenset(file for folder in editable.values() for file in _modules_in(folder))
         readable = cls((), frozenset(), frozenset(installation()), editable, code).with_files(read, directory)
         return replace(readable, allowed=_with_link_targets(readable.allowed))
 
-    def with_files(self, paths: Iterable[str], directory: str) -> Readable:
+    def with_files(self, paths: Iterable[str], directory: str) -> ReadablePaths:
         """Return the same with further paths."""
         joined = [os.path.join(directory, os.path.expanduser(path)) for path in paths]
         allowed = self.allowed.union(map(os.path.realpath, joined))
         return replace(self, spelled=(*self.spelled, *map(os.path.abspath, joined)), allowed=allowed)
 
-    def without(self, paths: Iterable[str]) -> Readable:
+    def without(self, paths: Iterable[str]) -> ReadablePaths:
         """Return the same without some paths, and without the folders of labs."""
         labs = [os.path.join(path, LAB_FOLDER) for path in self.allowed]
         temporary = Path(tempfile.gettempdir()).resolve()
@@ -201,7 +201,7 @@ class EditableFinder:
         return spec_from_file_location(name, marker) if marker.is_file() else None
 
 
-def path_rules(sandbox: Sandbox, readable: Readable) -> Iterator[PathRule]:
+def path_rules(sandbox: Sandbox, readable: ReadablePaths) -> Iterator[PathRule]:
     """Yield what an attempt may use outside its own folder."""
     system = [*(_NETWORK.split() if sandbox.network else ()), *(_matches(_GPU) if sandbox.gpu else ()), "/proc/self"]
     above_hidden = {folder for path in readable.hidden for folder in lineage(path)[1:]}
@@ -228,3 +228,6 @@ def _read_rules(path: str, hidden: frozenset[str], above_hidden: set[str]) -> It
                 yield from _read_rules(entry.path, hidden, above_hidden)
     elif path not in hidden:
         yield PathRule(path, READ)
+
+
+Readable = ReadablePaths  # its name until 0.8

@@ -30,22 +30,22 @@ from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
 from hexdag_lab.core.runs.steps import EarlierSteps
 from hexdag_lab.core.runs.surroundings import Surroundings
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY, Broker
 from hexdag_lab.scores.comparison import Values, compared
 from hexdag_lab.scores.measure import measured, with_reported
 from hexdag_lab.scores.row_gains import allow_for_failures, with_gains
 from hexdag_lab.serialization import plain, stored, values
 from hexdag_lab.serialization.original import Original
-from hexdag_lab.worker.context import CodeBlob, Say
-from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services
+from hexdag_lab.worker.context import CodeBlob, SendMessage
+from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, WorkerServices
 from hexdag_lab.worker.failures import MAX_MESSAGE, failure_of
 from hexdag_lab.worker.files.stamps import working_directory
 from hexdag_lab.worker.node_calls import calls_of
 from hexdag_lab.worker.process.thread_limits import ALL
 from hexdag_lab.worker.surroundings import assigned, settings
 
-from .access import LAB_FOLDER, Readable, absolute
+from .access import LAB_FOLDER, ReadablePaths, absolute
 from .confine import obstacle
 from .denials import LoggedRequest, Restrictions, requests_in, written
 from .displays import checked_output, checked_preview
@@ -66,8 +66,8 @@ _MAY_BE_DENIED = (
 def execute_confined(
     task: Task,
     code: bytes,
-    say: Say,
-    world: Services,
+    send: SendMessage,
+    world: WorkerServices,
     *,
     surroundings: Surroundings | None = None,
     wanted: Callable[[], bool] = lambda: True,
@@ -80,15 +80,15 @@ def execute_confined(
     Args:
         task: The attempt. All its inputs are stored.
         code: The node's code.
-        say: Sends a report.
+        send: Sends a report.
         world: The services of this worker.
         surroundings: Those of the run. Defaults to those of this process.
         wanted: Asked often. Once it returns False, the attempt is killed and reported as `Lost`.
     """
-    say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    send(ms.Started(time.time(), task.node, task.fence, world.worker))
     is_ours = False
     try:
-        attempt = _ConfinedAttempt(task, say, world, surroundings)
+        attempt = _ConfinedAttempt(task, send, world, surroundings)
         end = attempt.run(code, wanted)
         is_ours = attempt.lacks_key
     except Exception as error:  # this machine cannot confine, an input cannot be read, or the result cannot be stored
@@ -97,15 +97,15 @@ def execute_confined(
         is_ours = is_outage(error)
     if isinstance(end, ms.Failed) and (is_ours or is_disk_full()):
         end = wait_out(end, wanted)
-    say(end)
+    send(end)
     return NOTHING
 
 
 class _ConfinedAttempt:
-    def __init__(self, task: Task, say: Say, world: Services, surroundings: Surroundings | None) -> None:
+    def __init__(self, task: Task, send: SendMessage, world: WorkerServices, surroundings: Surroundings | None) -> None:
         assert task.confined is not None
         self._task, self._confined, self._sandbox = task, task.confined, task.confined.sandbox
-        self._say, self._world, self._surroundings = say, world, surroundings
+        self._send, self._world, self._surroundings = send, world, surroundings
         self._environment = {**os.environ, **(surroundings.environment if surroundings else {})}
         self._memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
         self._directory = self._confined.directory or working_directory()
@@ -125,7 +125,7 @@ class _ConfinedAttempt:
         has_network = self._sandbox is None or self._sandbox.network
         if settings is None or self._world.answers is None or not (settings.routes or has_network):
             return None
-        broker = Broker(calls_of(self._task, self._say, self._world), self._environment, has_network=has_network)
+        broker = Broker(calls_of(self._task, self._send, self._world), self._environment, has_network=has_network)
         broker.start()
         return broker
 
@@ -237,7 +237,7 @@ class _ConfinedAttempt:
         door = None if self._broker is None else self._broker.door
         for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
-            show = LiveOutput(self._task, _ignore if self._confined.is_silent else self._say).write
+            show = LiveOutput(self._task, _ignore if self._confined.is_silent else self._send).write
             got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show, door)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
@@ -305,15 +305,15 @@ class _ConfinedAttempt:
                 return wanted
         return wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
 
-    def _inline(self, kept: Kept | None, what: str) -> Kept | None:
+    def _inline(self, ref: ValueRef | None, what: str) -> ValueRef | None:
         try:
-            return kept and stored.carried(kept, self._world.fetch)
+            return ref and stored.carried(ref, self._world.fetch)
         except (HexdagError, OSError) as error:
             raise SchemaError(f"cannot read {what}: {error}") from error
 
     # -- from the child
 
-    def _result(self, reply: ChildReply) -> Kept:
+    def _result(self, reply: ChildReply) -> ValueRef:
         codec, data = ("json", b"null") if self._confined.look else (reply.report.codec, reply.result)
         if codec == "pickle" and self._confined.plain:
             raise SchemaError("its result is not plain data; return JSON values, arrays or frames without objects")
@@ -348,9 +348,9 @@ class _ConfinedAttempt:
             measure = replace(measure, values=self._stored("plain", plain.dumps(numbers[0])))
         return measure
 
-    def _values(self, kept: Kept) -> Values:
+    def _values(self, ref: ValueRef) -> Values:
         """Read values that `_measure` has checked and stored."""
-        inline = self._inline(kept, "an earlier score")
+        inline = self._inline(ref, "an earlier score")
         assert inline is not None
         earlier: Values = plain.loads(inline.inline or b"")
         return earlier
@@ -367,26 +367,26 @@ class _ConfinedAttempt:
         result = values.kept("json", b"null")
         return ms.Succeeded(time.time(), task.node, task.fence, 0.0, result, self._world.worker, measure=change)
 
-    def _output(self, data: bytes) -> Kept | None:
+    def _output(self, data: bytes) -> ValueRef | None:
         items = [] if self._confined.is_silent else checked_output(data)
         return self._display(items) if items else None
 
-    def _display(self, data: Any) -> Kept | None:
+    def _display(self, data: Any) -> ValueRef | None:
         try:
             return self._stored("json", json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode())
         except (HexdagError, OSError):  # a result or an error is worth more than its display
             return None
 
-    def _stored(self, codec: str, data: bytes | memoryview) -> Kept:
+    def _stored(self, codec: str, data: bytes | memoryview) -> ValueRef:
         """Keep bytes inline, or in a blob that only this study has."""
         if len(data) <= SMALL:
             return values.kept(codec, bytes(data))
         blob = b"".join([data, trailer(codec, self._confined.study)])
         if self._world.keep is None:
-            self._say(CodeBlob(digest := sha256(blob).hexdigest(), blob))
+            self._send(CodeBlob(digest := sha256(blob).hexdigest(), blob))
         else:
             digest = self._world.keep(blob)
-        return Kept(codec, len(blob), digest, where="blob")
+        return ValueRef(codec, len(blob), digest, where="blob")
 
 
 def _ignore(message: object) -> None:
@@ -394,9 +394,9 @@ def _ignore(message: object) -> None:
 
 
 @lru_cache(maxsize=16)
-def _readable(study: str, read: tuple[str, ...], directory: str, surroundings: tuple[str, ...]) -> Readable:
+def _readable(study: str, read: tuple[str, ...], directory: str, surroundings: tuple[str, ...]) -> ReadablePaths:
     """The folders are searched once for each study, unless the home folder or `sys.path` changes."""
-    return Readable.of(read, directory)
+    return ReadablePaths.of(read, directory)
 
 
 def _error_text(failure: Failure, output: bytes) -> str:

@@ -31,19 +31,19 @@ from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.early_stop import StoppedAtFirstFold
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import GB, MB, Confined, Sandbox
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.broker.client import BrokerClient
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
 from hexdag_lab.model_calls.recorder import follow_threads
 from hexdag_lab.pickling import clients
-from hexdag_lab.pickling.ship import Loaded, RunCode, run_code, source_in
+from hexdag_lab.pickling.ship import LoadedCode, RunCode, run_code, source_in
 from hexdag_lab.scores.fingerprint import fingerprint_of
 from hexdag_lab.scores.measure import numbers_of
 from hexdag_lab.serialization import plain, preview, values
-from hexdag_lab.serialization.original import Handle
+from hexdag_lab.serialization.original import UncopiedValue
 from hexdag_lab.support.new_interpreter import PACKAGE
-from hexdag_lab.worker.execute import Services, execute
+from hexdag_lab.worker.execute import WorkerServices, execute
 from hexdag_lab.worker.failures import failure_of
 from hexdag_lab.worker.process.import_clock import install_clock
 from hexdag_lab.worker.process.thread_limits import ALL, ThreadLimits
@@ -207,7 +207,7 @@ def _remember_lines(file: str, text: str, first: int = 1) -> None:
     linecache.cache[file] = (len(text), None, ["\n"] * (first - 1) + text.splitlines(keepends=True), file)
 
 
-def _remember_source(loaded: Loaded, data: bytes) -> None:
+def _remember_source(loaded: LoadedCode, data: bytes) -> None:
     code = getattr(inspect.unwrap(loaded.fn), "__code__", None)
     if code is not None and not linecache.getlines(code.co_filename):
         _remember_lines(code.co_filename, source_in(data), code.co_firstlineno)
@@ -222,8 +222,8 @@ class _Reply:
         self.observer: RequestObserver | None = None  # only a sandbox has one
         self._shared = SharedInputs(job.shared)
         self._report: dict[str, Any] = {}
-        self._preview: Kept | None = None
-        self._output: Kept | None = None
+        self._preview: ValueRef | None = None
+        self._output: ValueRef | None = None
         self._numbers = self._result = b""
         self._blobs: dict[str, bytes] = {}
 
@@ -234,7 +234,7 @@ class _Reply:
         follow_threads()
         only_runs_nodes.set()
         run_code.set(RunCode("", _remember_source, self._stand_in_for))
-        world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
+        world = WorkerServices("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         world = world._replace(recent=self._shared, broker=self._connect_to_broker())
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
@@ -264,7 +264,7 @@ class _Reply:
         self._blobs[digest] = data
         return digest
 
-    def _hold(self, value: Any) -> Handle:
+    def _hold(self, value: Any) -> UncopiedValue:
         """Measure and encode the result, before a preview can change it."""
         compared = value
         if self._confined.metric is not None:
@@ -276,7 +276,7 @@ class _Reply:
         if len(self._result) > MOST_RESULT:
             text = f"its result has {len(self._result) / GB:.1f} GB, and a study takes at most {MOST_RESULT // GB} GB"
             raise SchemaError(f"{text}; return less data")
-        return Handle(value, values.INLINE + 1)  # so `execute` stores nothing, and waits for the preview
+        return UncopiedValue(value, values.INLINE + 1)  # so `execute` stores nothing, and waits for the preview
 
     def _hear(self, message: object) -> None:
         match message:

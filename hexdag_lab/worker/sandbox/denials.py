@@ -19,7 +19,7 @@ from pydantic import TypeAdapter
 from hexdag_lab.core.runs.sandbox import Denial, Sandbox
 from hexdag_lab.worker.files.stamps import is_below, is_ignored
 
-from .access import Readable, lineage
+from .access import ReadablePaths, lineage
 from .observer import MOST_REQUESTS, RequestKind
 from .private_folders import SHARED_FOLDER
 
@@ -100,7 +100,7 @@ class Restrictions:
 
     sandbox: Sandbox
     directory: str
-    readable: Readable
+    readable: ReadablePaths
     variables: Collection[str]
     outputs: Collection[str]
 

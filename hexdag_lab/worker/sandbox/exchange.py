@@ -15,7 +15,7 @@ from pathlib import Path
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.worker.cell.recording import Recording
-from hexdag_lab.worker.context import Note, Say
+from hexdag_lab.worker.context import Note, SendMessage
 
 from .job import CRASH, REQUESTS
 from .limits import MOST_PRINTED, MOST_RESULT, Limit
@@ -215,8 +215,8 @@ MOST = 4000  #: characters of one note
 class LiveOutput:
     """Sends the latest whole lines as notes. The attempt's report has all of its output."""
 
-    def __init__(self, task: Task, say: Say) -> None:
-        self._task, self._say = task, say
+    def __init__(self, task: Task, send: SendMessage) -> None:
+        self._task, self._say = task, send
         self._text, self._sent_at = "", time.monotonic()
 
     def write(self, text: str) -> None:

@@ -11,13 +11,13 @@ from typing import NamedTuple
 
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.settings import AssignedSetting
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import stored
 from hexdag_lab.serialization.memory import Sealed, sealed_in
 from hexdag_lab.serialization.original import Original
 from hexdag_lab.worker.results.recent import Recent
 
-from .access import Readable
+from .access import ReadablePaths
 from .limits import default_memory
 
 SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
@@ -52,7 +52,7 @@ class Job(NamedTuple):
     environment: Mapping[str, str]
     path: tuple[str, ...]
     settings: Mapping[str, Mapping[str, bytes]]
-    readable: Readable | None
+    readable: ReadablePaths | None
     home: str
     threads: int
     shared: tuple[SharedInput, ...] = ()
@@ -72,7 +72,7 @@ SMALLEST = 4 * 2**20  #: bytes; a smaller input is sent faster than it is sealed
 class SharedInput(NamedTuple):
     """An input whose buffers are in a sealed file of the worker: each with its offset and its size."""
 
-    kept: Kept
+    kept: ValueRef
     data: bytes
     path: str
     buffers: tuple[tuple[int, int], ...]
@@ -83,24 +83,24 @@ def _own_recent() -> Recent:
     return Recent(default_memory() / 4)
 
 
-def sealed_input(kept: Kept | None, fetch: stored.ReadBlob, recent: Recent | None) -> Original | None:
+def sealed_input(ref: ValueRef | None, fetch: stored.ReadBlob, recent: Recent | None) -> Original | None:
     """Return a large stored value in sealed memory; None if it is small, or if there is no such memory or no room."""
-    if kept is None or kept.inline is not None or not kept.parts or kept.size < SMALLEST or not Path("/proc").is_dir():
+    if ref is None or ref.inline is not None or not ref.parts or ref.size < SMALLEST or not Path("/proc").is_dir():
         return None
     recent = recent or _own_recent()
-    if recent.get(kept) is None and recent.add(kept, stored.fetched(kept, fetch)):
+    if recent.get(ref) is None and recent.add(ref, stored.fetched(ref, fetch)):
         recent.tend()
-    original = recent.get(kept)
+    original = recent.get(ref)
     return original if original and original.buffers and isinstance(original.buffers[0], Sealed) else None
 
 
-def shared(kept: Kept, original: Original) -> SharedInput | None:
+def shared(ref: ValueRef, original: Original) -> SharedInput | None:
     """Return how a child finds a sealed value while `original` lives; None if /proc would not lead it there."""
     number = original.buffers[0].file.number
     path = Path(f"/proc/{os.getpid()}/fd/{number}")
     with suppress(OSError):
         if path.parent.stat().st_uid == os.getuid() and os.path.samestat(path.stat(), os.fstat(number)):
-            return SharedInput(kept, original.data, str(path), tuple(buffer[1:] for buffer in original.buffers))
+            return SharedInput(ref, original.data, str(path), tuple(buffer[1:] for buffer in original.buffers))
     return None
 
 
@@ -114,6 +114,6 @@ class SharedInputs(Recent):
             for given in inputs
         }
 
-    def get(self, kept: Kept) -> Original | None:
+    def get(self, ref: ValueRef) -> Original | None:
         """Return a shared input."""
-        return self._originals.get(kept.blobs)
+        return self._originals.get(ref.blobs)

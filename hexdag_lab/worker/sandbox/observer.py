@@ -26,7 +26,7 @@ from hexdag_lab.support.new_interpreter import PACKAGE
 from hexdag_lab.worker.files.audit_hook import package_of_frame
 from hexdag_lab.worker.files.stamps import is_below, is_ignored
 
-from .access import Readable
+from .access import ReadablePaths
 from .stand_in import StandInFolder
 
 #: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left. "set" is a
@@ -138,7 +138,7 @@ class RequestObserver:
         self,
         log: RequestLog,
         stand_in: StandInFolder,
-        readable: Readable,
+        readable: ReadablePaths,
         writable: tuple[str, ...],
         aliases: Mapping[str, str],
     ) -> None:

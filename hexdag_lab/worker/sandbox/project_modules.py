@@ -16,7 +16,7 @@ from traceback import walk_stack
 
 from hexdag_lab.core.dag.code.own_code import is_library_file
 
-from .access import Readable
+from .access import ReadablePaths
 from .observer import RequestLog
 from .stand_in import StandInFolder
 
@@ -26,7 +26,7 @@ class ProjectFinder:
 
     Python's own finder would have to list their folders. `path` is the owner's `sys.path`."""
 
-    def __init__(self, path: Iterable[str], readable: Readable, stand_in: StandInFolder, log: RequestLog) -> None:
+    def __init__(self, path: Iterable[str], readable: ReadablePaths, stand_in: StandInFolder, log: RequestLog) -> None:
         self._path, self._readable, self._stand_in, self._log = tuple(path), readable, stand_in, log
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:

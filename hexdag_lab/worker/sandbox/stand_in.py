@@ -17,7 +17,7 @@ from stat import S_ISREG
 from hexdag_lab.core.runs.sandbox import MB
 from hexdag_lab.worker.files.stamps import is_below, signature, status
 
-from .access import Readable, entries_below
+from .access import ReadablePaths, entries_below
 
 MOST_LINKS = 20_000  #: entries of one folder; a larger one stays a link, and cannot be written to
 SMALL_TREE = 500  #: entries of an allowed folder that is made writable in advance
@@ -30,7 +30,7 @@ _DEFAULT_FOLDERS = b"catboost_info"
 class StandInFolder:
     """The twins below `root`. Methods take the absolute paths of the originals."""
 
-    def __init__(self, root: str, readable: Readable) -> None:
+    def __init__(self, root: str, readable: ReadablePaths) -> None:
         self.root, self._readable = root, readable
         self._added: set[str] = set()  # a twin that the code has removed must not come back
         self._links: list[str] = []

@@ -75,7 +75,7 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     scope.attempt.has_used_dry_run = True
     digest = call.digest or digest_of(call.name)
     number = calls.take_count(digest, partial(step_key, digest))
-    ticket = scope.announce(
+    handle = scope.announce(
         kind=call.kind,
         name=call.name,
         key=step_key(digest, number),
@@ -87,12 +87,12 @@ def list_call(scope: StepScope, call: HeldCall) -> None:
     if call.error:
         outcome = StepOutcome("done" if call.kind == "sent" else "raised", error=call.error)
     try:
-        if wait(ticket.decision).kind == "run":  # only then does the lab expect an outcome
-            ended = ToolEnded(ticket, outcome, Future())
+        if wait(handle.decision).kind == "run":  # only then does the lab expect an outcome
+            ended = ToolEnded(handle, outcome, Future())
             calls.attempt.put(ended)
             wait(ended.recorded)
     finally:
-        scope.close(ticket)
+        scope.close(handle)
 
 
 def name_as_sent(scope: StepScope, call: HeldCall) -> None:

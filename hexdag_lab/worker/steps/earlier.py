@@ -14,7 +14,7 @@ from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.earlier import ActionRecord, CaseContent, EarlierRecord, EarlierRequest
 from hexdag_lab.core.runs.model_calls import CallReport
 from hexdag_lab.core.runs.steps import call_text
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Classes
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
 
@@ -64,8 +64,8 @@ class _Reader(NamedTuple):
             raise HexdagError("the earlier cases cannot be read, because the lab is closed")
         return grants.earlier
 
-    def read(self, kept: Kept | None) -> Any:
-        return None if kept is None else read_value(kept, self.link, self.classes)
+    def read(self, ref: ValueRef | None) -> Any:
+        return None if ref is None else read_value(ref, self.link, self.classes)
 
 
 class EarlierCase:
@@ -116,7 +116,7 @@ class EarlierCase:
         return safe_line(f"<EarlierCase {self.key}: {how}>")
 
 
-def _action_of(record: ActionRecord, read: Callable[[Kept | None], Any]) -> EarlierAction:
+def _action_of(record: ActionRecord, read: Callable[[ValueRef | None], Any]) -> EarlierAction:
     result = error = None
     if record.outcome is not None and record.outcome.state == "done":
         result = read(record.outcome.value)

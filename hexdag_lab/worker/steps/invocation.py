@@ -26,7 +26,7 @@ from hexdag_lab.core.runs.steps import StepGrant, StepIntent, StepKind, StepOutc
 from hexdag_lab.model_calls.exchange import wait, wait_async
 from hexdag_lab.model_calls.recorder import in_scope
 from hexdag_lab.pickling.pickler import made_of
-from hexdag_lab.support.step_tickets import StepTicket
+from hexdag_lab.support.step_handles import StepHandle
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 from hexdag_lab.worker.reporter.waits import ToolEnded
 
@@ -126,17 +126,17 @@ class Invocation:
     async def _until_decided(self, calls: CallScope, number: int) -> ToolEnding:
         runs, is_unreadable = 0, False
         while True:
-            ticket = self._announce(calls, number, is_unreadable=is_unreadable)
-            grant = await self._grant_for(ticket)
+            handle = self._announce(calls, number, is_unreadable=is_unreadable)
+            grant = await self._grant_for(handle)
             if grant.kind == "run":
                 runs += 1
-                ending, outcome = await self._run_once(calls, ticket, grant, is_first_run=runs == 1)
+                ending, outcome = await self._run_once(calls, handle, grant, is_first_run=runs == 1)
                 if outcome.state != "unknown":
                     return self._for_caller(ending, grant.correction)
                 if self._call.options.idempotent and runs == MAX_RUNS:
                     ending.result()
                 continue
-            self._scope.close(ticket)
+            self._scope.close(handle)
             if grant.outcome is None:
                 return await self._dry_run()
             if grant.outcome.state == "rejected":
@@ -176,7 +176,7 @@ class Invocation:
             return place.lease > 1
         return self._attempt.task.steps is not None
 
-    def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepTicket:
+    def _announce(self, calls: CallScope, number: int, *, is_unreadable: bool) -> StepHandle:
         needs_vote = self._call.needs_vote(self._attempt.log, self._attempt.warn_once)
         needs_vote |= bool(self._change.unfit_correction or self._change.changed_fields)
         is_shown = needs_vote or calls.attempt.settings.models.text
@@ -244,15 +244,15 @@ class Invocation:
     async def _wait(self, future: Future[T]) -> T:
         return await wait_async(future) if self._is_async else wait(future)
 
-    async def _grant_for(self, ticket: StepTicket) -> StepGrant:
+    async def _grant_for(self, handle: StepHandle) -> StepGrant:
         try:
-            grant = await self._wait(ticket.decision)
+            grant = await self._wait(handle.decision)
             self._scope.obey(grant, f"{self._name} has not run")
             self._scope.raise_if_ended()
             if self._scope.root.is_over:
                 raise NotAllowed(f"{self._name} has not run, because its node or item has ended", rule="step")
         except BaseException:
-            self._scope.abandon(ticket)
+            self._scope.abandon(handle)
             raise
         return grant
 
@@ -287,11 +287,11 @@ class Invocation:
             self._attempt.warn_once(f"{why}; it has not run, and is requested again")
             raise _ArgumentsChanged(unfit_correction=why) from None
 
-    def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
+    def _enter(self, calls: CallScope, handle: StepHandle, call: str) -> StepScope:
         """Return the pass inside the tool. A further try must not get the errors of the last one replayed."""
         tries = self._scope.tries[call]
-        ticket.inside = recorder = calls.inside(
-            call or ticket.intent.key, is_action=self._is_action, earlier_tries=tries
+        handle.inside = recorder = calls.inside(
+            call or handle.intent.key, is_action=self._is_action, earlier_tries=tries
         )
         inside = self._scope.inside(recorder, self._name, call)
         if self._is_action:
@@ -299,10 +299,10 @@ class Invocation:
         return inside
 
     async def _run_once(
-        self, calls: CallScope, ticket: StepTicket, grant: StepGrant, *, is_first_run: bool
+        self, calls: CallScope, handle: StepHandle, grant: StepGrant, *, is_first_run: bool
     ) -> tuple[ToolEnding, StepOutcome]:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
-        inside = self._enter(calls, ticket, grant.call)
+        inside = self._enter(calls, handle, grant.call)
         repeated = grant.outcome
         if self._is_action:
             watch_actions()
@@ -310,8 +310,8 @@ class Invocation:
         has_run = False
         try:
             if grant.is_approved:
-                self._check_injected(ticket.intent, grant, is_first_run=is_first_run)
-            shown = self._as_shown(has_vote=ticket.intent.needs_vote)
+                self._check_injected(handle.intent, grant, is_first_run=is_first_run)
+            shown = self._as_shown(has_vote=handle.intent.needs_vote)
             if grant.correction is not None:
                 shown = self._apply_correction(shown, grant.correction)
             if grant.why:
@@ -330,12 +330,12 @@ class Invocation:
                 if repeated is not None:
                     outcome = after_repeat(outcome, repeated, is_stopped=is_stopped)
                 if has_run:
-                    await self._record(calls, ticket, ending, outcome)
+                    await self._record(calls, handle, ending, outcome)
         finally:
             inside.requests = None  # a thread that it has started may go on sending
             if not has_run:
-                self._scope.abandon(ticket)
-            self._scope.close(ticket)
+                self._scope.abandon(handle)
+            self._scope.close(handle)
         self._snapshot.hand_back()
         if ending.is_pause or ending.is_interrupted:
             ending.result()
@@ -344,8 +344,8 @@ class Invocation:
     async def _execute(self, call: BoundCall) -> ToolEnding:
         return await self._ending_of(call.run)
 
-    async def _record(self, calls: CallScope, ticket: StepTicket, ending: ToolEnding, outcome: StepOutcome) -> None:
-        ended = ToolEnded(ticket, outcome, Future())
+    async def _record(self, calls: CallScope, handle: StepHandle, ending: ToolEnding, outcome: StepOutcome) -> None:
+        ended = ToolEnded(handle, outcome, Future())
         calls.attempt.put(ended)
         if not ending.is_interrupted and (why_not := await self._wait(ended.recorded)):
             self._scope.fail(HexdagError(f"{self._name} has run, but its result could not be recorded: {why_not}"))

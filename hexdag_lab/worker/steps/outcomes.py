@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.steps import StepOutcome
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.exchange import is_unreachable
 from hexdag_lab.serialization import values
 from hexdag_lab.serialization.value_text import value_text
@@ -92,7 +92,7 @@ def error_line(error: BaseException) -> str:
     return shortened(str(failure_of(error)), MAX_ERROR)
 
 
-def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Kept] | None) -> StepOutcome:
+def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], ValueRef] | None) -> StepOutcome:
     """Return what the journal gets of a known outcome. It never raises, because the tool has run.
 
     Without a `store`, no value and no message is kept."""
@@ -111,20 +111,20 @@ def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Kept
     return StepOutcome("raised", value, line, seconds)
 
 
-def _preview(value: Any, kept: Kept | None) -> str:
-    if kept is None or (kept.inline is not None and kept.codec in DATA_CODECS):
+def _preview(value: Any, ref: ValueRef | None) -> str:
+    if ref is None or (ref.inline is not None and ref.codec in DATA_CODECS):
         return ""
     return value_text(value[:MAX_PREVIEW] if isinstance(value, bytes) else value, MAX_PREVIEW)
 
 
-def _kept(ending: ToolEnding, store: Callable[[bytes], Kept]) -> Kept:
+def _kept(ending: ToolEnding, store: Callable[[bytes], ValueRef]) -> ValueRef:
     codec, data = values.written(ending.value) if ending.error is None else _written_error(ending.error)
     if len(data) <= MAX_INLINE:
         return values.kept(codec, data)
     return store(data)._replace(codec=codec)
 
 
-def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> ToolEnding | None:
+def ending_of(outcome: StepOutcome, fetch: Callable[[ValueRef], bytes]) -> ToolEnding | None:
     """Return a recorded outcome; None if it cannot be read."""
     kept = outcome.value
     assert kept is not None

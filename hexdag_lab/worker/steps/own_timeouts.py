@@ -12,10 +12,10 @@ from contextlib import contextmanager
 
 from hexdag_lab.core.base.errors import NoRetry
 from hexdag_lab.model_calls.exchange import wait
-from hexdag_lab.support.step_tickets import StepTicket
+from hexdag_lab.support.step_handles import StepHandle
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
-from .scope import StepScope, Suspend
+from .scope import AttemptSuspended, StepScope
 
 MIN_WAITED_SHARE = 0.1  #: of a pass; a shorter wait that is over is not blamed for a timeout
 _HTTP_CLIENTS = ("httpx", "httpcore", "aiohttp")  #: their timeouts begin after the lab's wait
@@ -62,28 +62,28 @@ def outlasting_timeouts(scope: StepScope) -> Iterator[None]:
     warn_of_questions(scope, has_timed_out=False)
 
 
-def _unanswered_questions(calls: CallScope) -> list[StepTicket]:
-    return [ticket for ticket in calls.questions if ticket.has_request]
+def _unanswered_questions(calls: CallScope) -> list[StepHandle]:
+    return [handle for handle in calls.questions if handle.has_request]
 
 
 def _wait_for_answers(scope: StepScope) -> None:
-    """Raise `Suspend` once they have come. Return if there is no question that the lab keeps open."""
+    """Raise `AttemptSuspended` once they have come. Return if there is no question that the lab keeps open."""
     calls = scope.calls
     if calls is None or not calls.attempt.may_wait or not _goes_on(scope, calls):
         return
-    intents = [ticket.intent for ticket in _unanswered_questions(calls)]
-    tickets = [scope.announce(kind="question", name=old.name, ask=old.ask, renews=old.id) for old in intents]
+    intents = [handle.intent for handle in _unanswered_questions(calls)]
+    handles = [scope.announce(kind="question", name=old.name, ask=old.ask, renews=old.id) for old in intents]
     is_answered = False
-    for ticket in tickets:
-        grant = wait(ticket.decision)
-        scope.close(ticket)
+    for handle in handles:
+        grant = wait(handle.decision)
+        scope.close(handle)
         if grant.kind == "stop":
             scope.obey(grant, "the question has no answer")
         is_answered |= grant.question is not None
     if is_answered:
         why = "a timeout in its code ran out during a question"
         scope.attempt.log(f"{scope.attempt.task.node} starts again with the answer, because {why}. {_LIMIT_THE_WORK}")
-        scope.attempt.signal = scope.attempt.signal or Suspend("", gave_up=why)
+        scope.attempt.signal = scope.attempt.signal or AttemptSuspended("", gave_up=why)
         raise scope.attempt.signal
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.base.secrets import secrets_among
 from hexdag_lab.core.runs.steps import StepKind, StepOutcome
-from hexdag_lab.support.step_tickets import StepTicket
+from hexdag_lab.support.step_handles import StepHandle
 from hexdag_lab.worker.reporter.attempt_calls import CallScope
 
 from .arguments import text_of
@@ -40,10 +40,10 @@ class PlannedAction(Invocation):
             known[stand_in] = stand_in_digest(stand_in)
         return super()._code()._replace(digest=known[stand_in])
 
-    def _enter(self, calls: CallScope, ticket: StepTicket, call: str) -> StepScope:
+    def _enter(self, calls: CallScope, handle: StepHandle, call: str) -> StepScope:
         """A trial gives no idempotency key, and without one the inside would be that of a read-only tool."""
-        inside = super()._enter(calls, ticket, call)
-        inside.call = call or ticket.id
+        inside = super()._enter(calls, handle, call)
+        inside.call = call or handle.id
         return inside
 
     async def _execute(self, call: BoundCall) -> ToolEnding:

@@ -11,7 +11,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import NotAllowed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.runs.cases import NO_GROUPS
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.pickling.pickler import Classes, made_of
 from hexdag_lab.serialization import stored
@@ -52,15 +52,15 @@ def receive(scope: StepScope, seconds: float | None) -> Any:
 
     number = calls.take_count(RECEIVE, key_of=str)
     arguments = json.dumps({} if seconds is None else {"seconds": seconds})
-    ticket = scope.announce(kind="receive", name=RECEIVE, number=number, seconds=seconds, arguments=arguments)
+    handle = scope.announce(kind="receive", name=RECEIVE, number=number, seconds=seconds, arguments=arguments)
     try:
-        grant = wait(ticket.decision)
+        grant = wait(handle.decision)
         scope.obey(grant, "receive has no messages")
     except BaseException:
         calls.free_count(RECEIVE, number)  # if it has got a message after all, the next call reads that
-        scope.abandon(ticket)
+        scope.abandon(handle)
         raise
-    scope.close(ticket)
+    scope.close(handle)
     calls.receives = max(calls.receives, number + 1)
 
     assert grant.outcome is not None
@@ -69,7 +69,7 @@ def receive(scope: StepScope, seconds: float | None) -> Any:
     return read_value(value, calls.attempt.link, scope.attempt.classes)
 
 
-def read_value(kept: Kept, link: LabLink, classes: Classes) -> Any:
+def read_value(ref: ValueRef, link: LabLink, classes: Classes) -> Any:
     """Return a value of another case, made of the classes of a stage's own code."""
     with made_of(classes):  # a large value has several blobs
-        return stored.read(kept, lambda blob: link.fetch(kept._replace(sha256=blob)))
+        return stored.read(ref, lambda blob: link.fetch(ref._replace(sha256=blob)))

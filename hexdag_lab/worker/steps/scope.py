@@ -23,11 +23,11 @@ from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.recorder import Recorder, current_steps, in_scope
 from hexdag_lab.pickling.pickler import Classes
-from hexdag_lab.support.step_tickets import Decision, StepTicket, new_id
+from hexdag_lab.support.step_handles import Decision, StepHandle, new_id
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from hexdag_lab.worker.reporter.waits import Abandoned
-from hexdag_lab.worker.safepoint import Displaced
+from hexdag_lab.worker.safepoint import AttemptMoved
 
 from .fresh_values import FreshValues
 from .sent_requests import SentRequests
@@ -37,7 +37,7 @@ from .tool_code import ToolCode
 MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its threads
 
 
-class Suspend(BaseException):
+class AttemptSuspended(BaseException):
     """Ends an attempt that waits for a proposal, for an answer to what it `asks`, or for money, or that `gave_up` its
     wait in place. A BaseException, so that `except Exception` does not catch it."""
 
@@ -89,7 +89,7 @@ class AttemptSteps:
     gone_items: tuple[str, ...] = ()
     has_earlier_cases: bool = False
     has_used_dry_run: bool = False
-    signal: Suspend | Displaced | None = None
+    signal: AttemptSuspended | AttemptMoved | None = None
     tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)
     waiting_threads: set[threading.Thread] = field(default_factory=set)
     pid: int = field(default_factory=os.getpid)
@@ -129,7 +129,7 @@ class AttemptSteps:
     def why_keeps_slot(self) -> str:
         """To give up a wait inside an action would leave that half done."""
         parked = [] if self.calls is None else list(self.calls.waits.parked.values())
-        if any(ticket.activity.is_in_action for ticket in parked):
+        if any(handle.tracker.is_in_action for handle in parked):
             return f"{self.task.node} of run {self.task.run} waits inside an action, and keeps its slot"
         return ""
 
@@ -137,7 +137,7 @@ class AttemptSteps:
         """End the attempt if all its work waits, and none of it inside an action. Return whether it ends."""
         if self.calls is None or not self.calls.waits.is_idle or self.why_keeps_slot():
             return False
-        self.end_with(Suspend("", gave_up=why), why)
+        self.end_with(AttemptSuspended("", gave_up=why), why)
         return True
 
     def note_withdrawn(self) -> None:
@@ -146,9 +146,9 @@ class AttemptSteps:
             return
         self.calls.may_wait = False
         if self.calls.waits.parked or (self.calls.may_have_acted and not self.task.effects):
-            self.end_with(Displaced(), "its attempt was withdrawn")
+            self.end_with(AttemptMoved(), "its attempt was withdrawn")
 
-    def end_with(self, signal: Suspend | Displaced, why: str) -> None:
+    def end_with(self, signal: AttemptSuspended | AttemptMoved, why: str) -> None:
         """Let no further step start. Running actions finish."""
         assert self.calls is not None
         self.signal = self.signal or signal
@@ -261,10 +261,10 @@ class StepScope:
         calls = self.calls
         if calls is None or calls.place is None:
             return
-        for ticket in list(calls.tickets):
-            if isinstance(ticket, StepTicket) and not ticket.decision.done():
-                calls.attempt.put(Abandoned(ticket))
-            elif ticket.waits_for == "money":
+        for handle in list(calls.handles):
+            if isinstance(handle, StepHandle) and not handle.decision.done():
+                calls.attempt.put(Abandoned(handle))
+            elif handle.waits_for == "money":
                 calls.refusal = calls.refusal or ABANDONED
         has_finished = self.attempt.signal is None and not calls.refusal
         if has_finished and calls.place.scope and calls.place.scope in self.attempt.earlier.asking:
@@ -284,7 +284,7 @@ class StepScope:
         if self.attempt.signal is not None and not may_finish:
             raise self.attempt.signal
         if root.recorder is not None and root.recorder.refusal:
-            raise Suspend("", lacks_money=root.recorder.refusal)
+            raise AttemptSuspended("", lacks_money=root.recorder.refusal)
         if root.error is not None:
             raise NoRetry(root.error)
 
@@ -298,53 +298,56 @@ class StepScope:
 
     # -- steps
 
-    def announce(self, *, withheld: str = "", **fields: Any) -> StepTicket:
+    def announce(self, *, withheld: str = "", **fields: Any) -> StepHandle:
         """Announce a step. `withheld` are arguments that are sent only if people have to read them."""
         calls = self.calls
         assert calls is not None
         assert calls.place is not None
         intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, **fields)
-        ticket = StepTicket(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
-        calls.attempt.put(ticket)
-        return ticket
+        handle = StepHandle(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
+        calls.attempt.put(handle)
+        return handle
 
     def obey(self, grant: StepGrant, what: str) -> None:
         """Raise if a grant ends the scope or the attempt."""
         if grant.kind == "refuse":
             self.fail(NotAllowed(f"{what}: {grant.why}", rule="step"))
         if grant.kind == "stop":
-            self.attempt.end_with(Displaced(), grant.why)
+            self.attempt.end_with(AttemptMoved(), grant.why)
             assert self.attempt.signal is not None
             raise self.attempt.signal
 
-    def abandon(self, ticket: StepTicket) -> None:
+    def abandon(self, handle: StepHandle) -> None:
         assert self.attempt.calls is not None
-        ticket.close()
-        self.attempt.calls.put(Abandoned(ticket))
+        handle.close()
+        self.attempt.calls.put(Abandoned(handle))
 
-    def close(self, ticket: StepTicket) -> None:
+    def close(self, handle: StepHandle) -> None:
         assert self.attempt.calls is not None
-        ticket.close()
+        handle.close()
         self.attempt.calls.look_at_waits()
 
     def ask(self, ask: Ask, id_: str, *, ends_attempt: bool) -> Question:
-        """Return a question with its answer. Without one yet, wait for it, or raise `Suspend`."""
+        """Return a question with its answer. Without one yet, wait for it, or raise `AttemptSuspended`."""
         self.raise_if_ended()
         if self.root.is_over:
             raise NotAllowed("a thread cannot ask after its node or item has ended", rule="step", fix="join it first")
-        ticket = self.announce(kind="question", name=id_, ask=ask, ends_attempt=ends_attempt)
+        handle = self.announce(kind="question", name=id_, ask=ask, ends_attempt=ends_attempt)
         try:
-            grant = wait(ticket.decision)
+            grant = wait(handle.decision)
             self.obey(grant, "the question has no answer")
         except BaseException:
-            self.abandon(ticket)
+            self.abandon(handle)
             raise
-        self.close(ticket)
+        self.close(handle)
         if grant.question is None:
-            raise Suspend(id_, ask, step=ticket.intent)
+            raise AttemptSuspended(id_, ask, step=handle.intent)
         return grant.question
 
 
 def current_scope() -> StepScope | None:
     scope = current_steps()
     return scope if isinstance(scope, StepScope) else None
+
+
+Suspend = AttemptSuspended  # its name until 0.8

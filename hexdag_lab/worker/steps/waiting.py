@@ -12,7 +12,7 @@ from hexdag_lab.worker.process.jobs import current_jobs
 from hexdag_lab.worker.process.shared_loop import off_the_loop
 from hexdag_lab.worker.process.task_cancels import watching_cancels
 
-from .scope import Suspend, current_scope
+from .scope import AttemptSuspended, current_scope
 
 POLL_INTERVAL = 0.25  #: seconds; a thread that waits without end cannot be interrupted
 
@@ -55,6 +55,6 @@ def _give_up_at_exit() -> None:
     """Python joins the threads of all pools before `atexit` closes a lab."""
     if getattr(threading, "_SHUTTING_DOWN", False) and (scope := current_scope()) is not None:
         why = "its process has ended"
-        signal = Suspend("", gave_up=why)
+        signal = AttemptSuspended("", gave_up=why)
         scope.attempt.end_with(signal, why)
         raise signal

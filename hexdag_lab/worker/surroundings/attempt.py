@@ -19,9 +19,9 @@ from hexdag_lab.core.machine.messages import Failed, Message, Succeeded
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.pickling import module_files
-from hexdag_lab.pickling.ship import Loaded, RunCode, load, modules_in, run_code
-from hexdag_lab.worker.context import Say
-from hexdag_lab.worker.execute import AttemptOutcome, Services, execute
+from hexdag_lab.pickling.ship import LoadedCode, RunCode, load, modules_in, run_code
+from hexdag_lab.worker.context import SendMessage
+from hexdag_lab.worker.execute import AttemptOutcome, WorkerServices, execute
 from hexdag_lab.worker.process.slots import CodeHabits
 from hexdag_lab.worker.queues.dry_job import DryJob
 from hexdag_lab.worker.queues.walker import walk
@@ -40,8 +40,8 @@ def execute_watched(
     task: Task,
     code: bytes,
     upstream: Mapping[str, AttemptOutcome],
-    say: Say,
-    world: Services,
+    send: SendMessage,
+    world: WorkerServices,
     *,
     scope: str,
     alone: bool,
@@ -56,7 +56,7 @@ def execute_watched(
     draws = DrawWatch(alone and not joins)
     variables = VariableWatch()
 
-    def watch(loaded: Loaded, data: bytes) -> None:
+    def watch(loaded: LoadedCode, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, is_searched=b"andom" in data))
         if world.seat is not None:
             world.seat.habits = partial(_habits_of, loaded.fn)
@@ -65,28 +65,28 @@ def execute_watched(
         if wanted is not None:
             node = getattr(loaded.fn, "__name__", task.node) if task.stages else task.node
             for notice in _missing_setups(wanted, node, loaded, data):
-                say(notice)
+                send(notice)
 
     def say_notices_first(message: Message) -> None:
         if type(message) is Succeeded:
             for notice in draws.notices(task.node, task.label):
-                say(notice)
+                send(notice)
             for name in variables.end():
-                say(change_notice(task.node, task.label, name))
+                send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and world.seat is not None and world.seat.warning:
-            say(RunNotice(f"{task.label} was blocked", world.seat.warning))
-        say(message)
+            send(RunNotice(f"{task.label} was blocked", world.seat.warning))
+        send(message)
 
     if task.is_in_test:  # so that it changes none of the globals that real cases have
         scope = f"{scope} in tests"
     token = run_code.set(RunCode(scope, watch, warn=warn_user))
     try:
-        with notices_to(say):
+        with notices_to(send):
             if task.is_in_test:
                 attempt = partial(walk, task) if task.stages else partial(execute, task, code, upstream)
-                return DryJob(task, say, world).run(attempt)
+                return DryJob(task, send, world).run(attempt)
             if task.stages:
-                return walk(task, say, world)
+                return walk(task, send, world)
             return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)
@@ -95,7 +95,7 @@ def execute_watched(
         variables.end()
 
 
-def _missing_setups(wanted: Surroundings, node: str, loaded: Loaded, data: bytes) -> Iterator[RunNotice]:
+def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: bytes) -> Iterator[RunNotice]:
     """Yield a notice for each setting that the program has, but a worker gets only from another node's `setup=`."""
     for setting in wanted.assigned:
         is_left_to_setup = setting.setups and setting.by_program and not setting.data
@@ -147,9 +147,9 @@ class VariableWatch:
     """Watches the globals, closure variables, defaults and class attributes of the code of one attempt."""
 
     def __init__(self) -> None:
-        self._watched: list[tuple[Loaded, _Values | None]] = []
+        self._watched: list[tuple[LoadedCode, _Values | None]] = []
 
-    def watch(self, loaded: Loaded) -> None:
+    def watch(self, loaded: LoadedCode) -> None:
         """Note the variables of some code, before it runs."""
         before = None
         with suppress(Exception):  # looking at users' objects runs their code
@@ -199,7 +199,7 @@ class _Content(ContentDigest):
         return [b"%d" % id(value)]
 
 
-def _values(loaded: Loaded) -> _Values:
+def _values(loaded: LoadedCode) -> _Values:
     reading, found = Reading(), _Values()
     holders, seen = dict[int, Any](), dict[int, Any]()
     _Content([loaded.fn, loaded.when, loaded.on_error], reading, holders).digest()
@@ -214,7 +214,7 @@ def _values(loaded: Loaded) -> _Values:
     return found
 
 
-def _variables_of(holder: Any, loaded: Loaded) -> Iterator[tuple[object, str, Any]]:
+def _variables_of(holder: Any, loaded: LoadedCode) -> Iterator[tuple[object, str, Any]]:
     """Yield namespace, name and value of each variable, unless the holder is imported and so not part of the code."""
     if isinstance(holder, type):
         if holder in loaded.brought.values():

@@ -17,10 +17,10 @@ from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.surroundings import MOST_NAMES, Surroundings
 from hexdag_lab.pickling import module_files
 from hexdag_lab.pickling.sent_modules import SentModules, sent_modules
-from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome
 from hexdag_lab.worker.failures import failure_of
-from hexdag_lab.worker.services import Services
+from hexdag_lab.worker.services import WorkerServices
 
 from . import drift
 from .applied import prepare_sent, snapshot
@@ -36,18 +36,23 @@ class ProcessFit(NamedTuple):
 
 
 def execute_pinned(
-    task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, world: Services, pinned: Surroundings
+    task: Task,
+    code: bytes,
+    upstream: Mapping[str, AttemptOutcome],
+    send: SendMessage,
+    world: WorkerServices,
+    pinned: Surroundings,
 ) -> AttemptOutcome:
     """Like `execute_watched`. It uses the program's own modules for as long as they are those of the version."""
     compare = partial(fit_of, pinned, (code, *task.stage_codes))
     fit = compare()
     if fit.problem:
-        say(Started(time.time(), task.node, task.fence, world.worker))
-        say(Failed(time.time(), task.node, task.fence, 0.0, failure_of(HexdagError(fit.problem)), world.worker))
+        send(Started(time.time(), task.node, task.fence, world.worker))
+        send(Failed(time.time(), task.node, task.fence, 0.0, failure_of(HexdagError(fit.problem)), world.worker))
         return NOTHING
     world = world._replace(is_outdated=lambda: compare() != fit)
     if not fit.needs_copies:
-        return execute_watched(task, code, upstream, say, world, scope="", alone=False)
+        return execute_watched(task, code, upstream, send, world, scope="", alone=False)
     own = tuple(setting for setting in pinned.assigned if setting.is_own)
     scope = f"{task.run}/{hash((pinned.modules, own))}"
     assigned_on_import = [setting for setting in pinned.assigned if setting.importers and not setting.is_own]
@@ -64,7 +69,7 @@ def execute_pinned(
                 restore()
 
     with sent_modules(scope, pinned.modules or b"", prepare, is_whole=True):
-        return execute_watched(task, code, upstream, say, world, scope=scope, alone=False)
+        return execute_watched(task, code, upstream, send, world, scope=scope, alone=False)
 
 
 def fit_of(pinned: Surroundings, codes: Iterable[bytes]) -> ProcessFit:

@@ -15,7 +15,7 @@ from hexdag_lab.core.runs.settings import AssignedSetting, SettingPlace
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.pickling.settings.call_state import watch_call
 from hexdag_lab.pickling.settings.values import CONTAINERS, SCALARS, value_at
-from hexdag_lab.worker.context import Say
+from hexdag_lab.worker.context import SendMessage
 
 MAX_REMEMBERED = 2000  #: changes, each of one place in one run
 
@@ -42,16 +42,16 @@ class UndoneSettings:
         self._values[place] = read()
         self._readers[place] = read
 
-    def warning_first(self, task: Task, say: Say) -> Say:
-        """Return a `say` that warns before the end of an attempt, after which nobody would listen."""
+    def warning_first(self, task: Task, send: SendMessage) -> SendMessage:
+        """Return a `send` that warns before the end of an attempt, after which nobody would listen."""
         ends = (Failed, Suspended) if task.stages else (Failed, Succeeded)  # a queue's walker never succeeds
 
         def say_after_warnings(message: Any) -> None:
             if self._readers and type(message) in ends:
                 function = " or ".join(stage.task.node for stage in task.stages) or task.label
                 for notice in self._compare(function):
-                    say(notice)
-            say(message)
+                    send(notice)
+            send(message)
 
         return say_after_warnings
 

@@ -27,7 +27,7 @@ def test_every_former_name_leads_to_a_module():
         ("serialization.values", "worker.results.values"),
         ("serialization.case_keys", "worker.cases.keys"),
         ("scores.score", "worker.score"),
-        ("support.step_tickets", "model_calls.tickets"),
+        ("support.step_handles", "model_calls.tickets"),
         ("judge.built_in_agents.tuner.agent", "tuner.agent"),
         ("judge.file_changes.history.settings", "lab.history.settings"),
     ],

@@ -4,11 +4,11 @@ import pickle
 
 import pytest
 
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 
 
 def test_an_update_leaves_the_old_map_as_it_was() -> None:
-    old = Overlay({"a": 1, "b": 2})
+    old = LayeredMap({"a": 1, "b": 2})
     new = old.update({"a": 3, "b": None, "c": 0})
     assert dict(old.items()) == {"a": 1, "b": 2}
     assert dict(new.items()) == {"a": 3, "c": 0}
@@ -19,20 +19,20 @@ def test_an_update_leaves_the_old_map_as_it_was() -> None:
 
 
 def test_it_is_a_mapping_of_what_is_not_gone() -> None:
-    overlay = Overlay({"a": 1, "b": 2}).update({"b": None, "c": 3})
+    overlay = LayeredMap({"a": 1, "b": 2}).update({"b": None, "c": 3})
     assert len(overlay) == 2
     assert sorted(overlay.values()) == [1, 3]
     assert "c" in overlay
     assert "b" not in overlay
     assert 7 not in overlay
     assert overlay.get("b", 0) == 0
-    assert overlay == Overlay({"a": 1, "c": 3})
+    assert overlay == LayeredMap({"a": 1, "c": 3})
     assert pickle.loads(pickle.dumps(overlay)) == overlay
 
 
 def test_layers_stay_few_and_share_the_large_one() -> None:
     large = {f"n{i}": i for i in range(10_000)}
-    overlay = Overlay(large)
+    overlay = LayeredMap(large)
     for i in range(3_000):
         overlay = overlay.update({f"x{i}": i, f"n{i}": -i})
         assert len(overlay._layers) <= 16
@@ -41,7 +41,7 @@ def test_layers_stay_few_and_share_the_large_one() -> None:
 
 
 def test_what_is_gone_is_forgotten_in_the_end() -> None:
-    overlay = Overlay({f"n{i}": i for i in range(100)})
+    overlay = LayeredMap({f"n{i}": i for i in range(100)})
     for i in range(100):
         overlay = overlay.update({f"n{i}": None})
     assert dict(overlay.items()) == {}
@@ -51,7 +51,7 @@ def test_what_is_gone_is_forgotten_in_the_end() -> None:
 
 
 def test_of_many_edits_of_one_map_only_the_first_pays_for_its_layers() -> None:
-    overlay = Overlay({f"n{i}": i for i in range(100)})
+    overlay = LayeredMap({f"n{i}": i for i in range(100)})
     for i in range(49):
         overlay = overlay.update({f"x{i}": i})
     below = overlay.update({"y": 0})._layers[1:]
@@ -61,15 +61,15 @@ def test_of_many_edits_of_one_map_only_the_first_pays_for_its_layers() -> None:
 
 def test_two_maps_that_share_nothing_differ_by_what_is_in_them() -> None:
     large = {f"k{i}": i for i in range(9)}
-    a = Overlay({**large, "gone": 1}).update({"k1": 7, "gone": None})
-    b = Overlay({**large, "more": 2}).update({"k2": 8})
+    a = LayeredMap({**large, "gone": 1}).update({"k1": 7, "gone": None})
+    b = LayeredMap({**large, "more": 2}).update({"k2": 8})
     found = {("k1", 7, 1), ("k2", 2, 8), ("more", None, 2)}
     assert set(a.diff(b)) == found
     assert set(b.diff(a)) == {(key, there, here) for key, here, there in found}
 
 
 def test_a_map_differs_from_one_that_was_made_of_it_by_the_edits_alone() -> None:
-    a = Overlay({f"k{i}": i for i in range(1000)})
+    a = LayeredMap({f"k{i}": i for i in range(1000)})
     b = a.update({"k1": 7}).update({"k2": None}).update({"k1": 1})
     assert set(a.diff(b)) == {("k2", 2, None)}
     shared = a._layers[-1]

@@ -30,7 +30,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.steer import End
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.core.votes.policies.weights import Majority
@@ -120,7 +120,7 @@ class Diary:
     def holds_back(self, node: str, fence: int | None = None) -> None:
         self.send(ms.Unbegun(self.now, node, self.fence(node, fence)))
 
-    def suspends(self, node: str, proposal: str, saved: Kept | None = None) -> None:
+    def suspends(self, node: str, proposal: str, saved: ValueRef | None = None) -> None:
         self.send(ms.Suspended(self.now, node, self.fence(node, None), 0.5, proposal, saved))
 
     def propose(self, id_: str, change: Changeset, by: str = "ada", **options: Any) -> Any:
@@ -208,9 +208,9 @@ def _fold(state: RunState, events: list[Any]) -> RunState:
     return state
 
 
-def result(node: str, where: str = "inline") -> Kept:
+def result(node: str, where: str = "inline") -> ValueRef:
     """A result, which need not be anything."""
-    return Kept("json", 4, node.ljust(64, "0"), b"null" if where == "inline" else None, "", where)
+    return ValueRef("json", 4, node.ljust(64, "0"), b"null" if where == "inline" else None, "", where)
 
 
 def text(block: str) -> str:

@@ -15,7 +15,7 @@ from hexdag_lab.core.machine.studies.progress import NEVER
 from hexdag_lab.core.runs.experiment import Fingerprint
 from hexdag_lab.core.runs.run import Failure, NodeState, Outcome
 from hexdag_lab.core.runs.sandbox import Measure, Sandbox
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import Basis, StudyTerms
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.weights import Majority
@@ -30,7 +30,7 @@ def fingerprint(value):
 
 
 def kept(node, value):
-    return Kept("plain", 1, f"{node}={value!r}", where="blob")
+    return ValueRef("plain", 1, f"{node}={value!r}", where="blob")
 
 
 def value_of(stored):

@@ -16,7 +16,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.tool_ledger import CreditAccount
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.credit import ToolCredit, latest_credits, with_reviews
@@ -126,7 +126,7 @@ def test_a_spot_check_depends_on_the_key_of_the_lab() -> None:
     ballot = ms.CastBallot(lab.now, lab.calls(), "reviewer", Choice.APPROVE)
 
     def is_checked(key: int) -> bool:
-        def sign(value: Kept) -> Kept:
+        def sign(value: ValueRef) -> ValueRef:
             return value._replace(mac=str(key))
 
         return bool(decide.apply(lab.state, ballot, sign=sign)[0].open)

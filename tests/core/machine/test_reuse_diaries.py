@@ -20,12 +20,12 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.proposals import other_results
 from hexdag_lab.core.runs.reuse import Found, Made, Recipe
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from tests.core.machine.diary import Diary, graph, result, spec, text
 
 CACHED = {"cache": True}
-ONLY_IN_POOL = Kept("pickle", 9, "", None, "", "pool")
+ONLY_IN_POOL = ValueRef("pickle", 9, "", None, "", "pool")
 
 
 class Store(Diary):
@@ -219,7 +219,7 @@ def test_a_model_that_changes_is_a_change() -> None:
 
 def test_inputs_of_the_run_count_by_value() -> None:
     dag = Dag.of(spec("load", "1", "path", cache=True))
-    given = Kept("json", 3, "a" * 64, b'"a"')
+    given = ValueRef("json", 3, "a" * 64, b'"a"')
     before = Store(dag)
     before.open(inputs=FrozenDict({"path": given}))
     before.does("load")

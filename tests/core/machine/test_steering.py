@@ -9,13 +9,13 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.run import NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from tests.core.machine.diary import Diary, spec, text
 
 
-def saved(step: int) -> Kept:
-    return Kept("json", 1, str(step).rjust(64, "0"), str(step).encode())
+def saved(step: int) -> ValueRef:
+    return ValueRef("json", 1, str(step).rjust(64, "0"), str(step).encode())
 
 
 class Walk(Diary):

@@ -8,7 +8,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base import limits
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.machine import decide
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.outcomes import lessons
@@ -188,7 +188,7 @@ def test_no_call_waits_for_a_reviewer_that_is_suspended() -> None:
 def test_deciding_a_call_reads_no_earlier_proposal(policy: hx.Policy | None, monkeypatch: pytest.MonkeyPatch) -> None:
     lab = ToolDiary(policy, REVIEWER)
     for scan in ("items", "__len__"):
-        monkeypatch.setattr(Overlay, scan, None)
+        monkeypatch.setattr(LayeredMap, scan, None)
     id_ = lab.calls()
     state = lab.state
     for voter in ("reviewer", "dana"):

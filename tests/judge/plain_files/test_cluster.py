@@ -21,7 +21,7 @@ from hexdag_lab.judge.plain_files.study import cluster
 from hexdag_lab.runtime.pools.dask import blob_sender
 from hexdag_lab.views.model.board import changed_rows
 from hexdag_lab.worker.dask.machine_cache import PREFIX, MachineCache
-from hexdag_lab.worker.sandbox.access import Readable
+from hexdag_lab.worker.sandbox.access import ReadablePaths
 from tests.runtime.kit import until
 from tests.runtime.pools import cluster_of_others
 
@@ -224,7 +224,7 @@ def test_no_sandbox_allows_the_fetched_blobs(temporary):
     cache.get(HASH, lambda name: LABELS)
     [copy] = temporary.glob(f"{PREFIX}*/{HASH}")
     for read in ([], [str(temporary)], [os.sep]):
-        assert not Readable.of(read, str(temporary)).without([]).covers(str(copy))
+        assert not ReadablePaths.of(read, str(temporary)).without([]).covers(str(copy))
     assert copy.parent.stat().st_mode & 0o077 == 0
     cache.close()
 

@@ -14,7 +14,7 @@ from hexdag_lab.core.base.codec import encode
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.proposals.outcomes import lessons
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
 @hx.node
@@ -110,4 +110,4 @@ def test_a_journal_of_an_earlier_release_gives_the_trust_that_it_gave(lab: hx.La
 
 
 def test_a_stored_value_without_metrics_is_written_as_earlier_releases_did() -> None:
-    assert encode(Kept("json", 9, "ab", where="blob")) == {"!": "Kept", "v": ["json", 9, "ab", None, "", "blob"]}
+    assert encode(ValueRef("json", 9, "ab", where="blob")) == {"!": "Kept", "v": ["json", 9, "ab", None, "", "blob"]}

@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.core.replica.clock import Clock
-from hexdag_lab.core.replica.copies import Told
+from hexdag_lab.core.replica.copies import CopyStatus
 from hexdag_lab.lab.drafts import draft_link
 from hexdag_lab.runtime.journal import store_schema
 from tests.lab.conftest import fit, load, until
@@ -81,7 +81,7 @@ def test_many_looks_are_told_of_once(labs: Labs, monkeypatch: pytest.MonkeyPatch
     told: list[str] = []
     tell = draft_link._tell
 
-    async def counted(store: Any, name: str, replica: str, word: Told) -> bool:
+    async def counted(store: Any, name: str, replica: str, word: CopyStatus) -> bool:
         told.append(word.by)
         return await tell(store, name, replica, word)
 
@@ -115,10 +115,10 @@ def test_whoever_only_looks_is_no_copy_and_whoever_edits_is(labs: Labs) -> None:
 def test_a_silent_copy_is_forgotten_and_comes_back_by_itself() -> None:
     day = 86_400_000
     known = {
-        "dana-old": Told("dana", Clock(), 10 * day - draft_link.REPLACED_AFTER),
-        "dana-new": Told("dana", Clock(), 10 * day),
-        "arun": Told("arun", Clock(), 4 * day),
-        "lea": Told("lea", Clock(), 3 * day),
+        "dana-old": CopyStatus("dana", Clock(), 10 * day - draft_link.REPLACED_AFTER),
+        "dana-new": CopyStatus("dana", Clock(), 10 * day),
+        "arun": CopyStatus("arun", Clock(), 4 * day),
+        "lea": CopyStatus("lea", Clock(), 3 * day),
     }
     assert set(draft_link._named(known, "dana-new")) == {"dana-new", "arun"}
     assert set(draft_link._named(known, "lea")) == set(known), "a clock that is behind drives nobody out"

@@ -20,7 +20,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.evidence.finding import failed, remark
 from hexdag_lab.core.machine.studies.repeats import only_seeds
-from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
 from hexdag_lab.core.studies.plan_parts import CodeContext, FirstRunFacts, ModelFacts
 from hexdag_lab.judge.plain_files.cell_search import Search
@@ -97,7 +97,7 @@ def open_study(lab, script, *, run_id="train", unclear="", agents=(), **fields):
     request = file_request(script, None, None)
     module = str((script.parent / PATH).resolve())
     folder = str(script.parent)
-    sources = Files((Disk(Site()).stamp(module, "file", name=module),), folder, connection_of(lab).site.host)
+    sources = Files((Disk(LabLocation()).stamp(module, "file", name=module),), folder, connection_of(lab).site.host)
     above = request.file.above(2).text()
     context = CodeContext(above=above, kept_calls=fields.pop("kept_calls", ()))
     parts = {"context": context, "first_run": FirstRunFacts(sources=sources)}

@@ -6,7 +6,7 @@ import asyncio
 
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import commands
-from hexdag_lab.runtime.leader.inbox import Item
+from hexdag_lab.runtime.leader.inbox import InboxItem
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from tests.runtime.pools.test_roster import row
 
@@ -58,6 +58,6 @@ def test_another_process_sees_the_workers_as_they_are_before_it_is_answered():
     async def tell():
         did.append("workers told")
 
-    item = Item("", store_schema.Drain("w0"))
+    item = InboxItem("", store_schema.Drain("w0"))
     asyncio.run(commands.serve(item, Pool(), None, lambda answer: did.append(answer.message), tell))
     assert did == ["w0 leaves", "workers told", True]

@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.effects import Answer
 from hexdag_lab.core.machine.messages import Failed, Lost, PoolChanged, ResultKept, Started, Succeeded
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.runtime.pools.regions import federation, region_pool
 from hexdag_lab.runtime.pools.regions.federation import Federation
@@ -142,11 +142,11 @@ def task(node: str, *ups: Input, requires: frozenset[str] = frozenset(), **more:
     return Task("r", node, 1, 1, 1, 1, "code", FrozenDict(), ups, requires=requires, **more)
 
 
-def of(up: str, kept: Kept | None = None) -> Input:
+def of(up: str, kept: ValueRef | None = None) -> Input:
     return Input(up, up, 1, kept)
 
 
-def done(node: str, kept: Kept) -> Succeeded:
+def done(node: str, kept: ValueRef) -> Succeeded:
     return Succeeded(1.0, node, 1, 0.1, kept, "tower")
 
 
@@ -234,7 +234,7 @@ async def test_a_large_result_crosses_as_the_name_of_the_blob_that_its_worker_ha
         await world.submit(task("a", requires=EU), task("b", of("a"), requires=US))
         await world.say("eu", done("a", in_pool(10**6)))
         assert world.sent("us") == [], "it is in the workers' memory only"
-        blob = Kept("pickle", 10**6, "ab" * 32, where="blob")
+        blob = ValueRef("pickle", 10**6, "ab" * 32, where="blob")
         await world.say("eu", ResultKept(2.0, "a", 1, blob))
         assert world.pools["us"].tasks[0].inputs == (of("a", blob),)
 

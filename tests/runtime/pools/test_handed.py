@@ -9,7 +9,7 @@ import pytest
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.bundle import FIRST
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.pools.dask.tasks import SMALL_INPUT, Bundler
 
 
@@ -42,7 +42,7 @@ def test_long_ones_and_those_with_large_results_go_alone() -> None:
 
 
 def test_what_may_not_share_or_waits_or_brings_much_along_goes_alone_after_the_bundles() -> None:
-    inline = Kept("json", 0, "", b"x" * (SMALL_INPUT + 1))
+    inline = ValueRef("json", 0, "", b"x" * (SMALL_INPUT + 1))
     waits, heavy = task("waits", inputs=(Input("x", "n0", 1),)), task("heavy", inputs=(Input("x", "up", 1, inline),))
     fit, unfit = tasks(4), [task("asks", shares=False), waits, heavy]
     made = measured().group([*unfit, *fit], 1)

@@ -4,12 +4,12 @@ from collections import Counter, defaultdict
 
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.queues.table import graph_of
-from hexdag_lab.testing.simpool import Broken
+from hexdag_lab.testing.simpool import SimulationFailure
 
 
 def require(holds, text):
     if not holds:
-        raise Broken(text)
+        raise SimulationFailure(text)
 
 
 class QueueLaw:

@@ -19,12 +19,12 @@ from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import Confined
 from hexdag_lab.core.runs.surroundings import Surroundings
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.ship import pack
 from hexdag_lab.serialization import values
 from hexdag_lab.serialization.stored import read
 from hexdag_lab.worker.context import Note
-from hexdag_lab.worker.execute import Services
+from hexdag_lab.worker.execute import WorkerServices
 from hexdag_lab.worker.process.thread_limits import ThreadLimits
 from hexdag_lab.worker.sandbox.attempt import execute_confined
 from hexdag_lab.worker.sandbox.confine import obstacle
@@ -36,12 +36,12 @@ MARKS = [pytest.mark.slow, pytest.mark.skipif(bool(obstacle()), reason="this mac
 
 
 def task_of(fn: Any, ups: Mapping[str, Any] | None = None, **options: Any) -> tuple[Task, bytes]:
-    """A task and its code. `ups` has values or `Kept`s. Options are fields of `Confined`, `Task` or `NodeSpec`."""
+    """A task and its code. `ups` has values or `ValueRef`s. Options are fields of `Confined`, `Task` or `NodeSpec`."""
     own = {name: options.pop(name) for name in list(options) if name in Confined._fields}
     fields = {name: options.pop(name) for name in ("fence", "site", "timeout") if name in options}
     spec = hx.NodeSpec("n", fn, **options)
     code = pack(spec)
-    inputs = [Input(up, up, 1, v if isinstance(v, Kept) else values.encode(v)) for up, v in (ups or {}).items()]
+    inputs = [Input(up, up, 1, v if isinstance(v, ValueRef) else values.encode(v)) for up, v in (ups or {}).items()]
     task = Task(
         run="child",
         node="n",
@@ -81,7 +81,7 @@ class Reported(NamedTuple):
     def value(self) -> Any:
         return self.read(self.succeeded.result)
 
-    def read(self, kept: Kept | None) -> Any:
+    def read(self, kept: ValueRef | None) -> Any:
         assert kept is not None
         return read(kept, self.blobs.get)
 
@@ -98,12 +98,12 @@ def confined(
 ) -> Reported:
     """Run a function as the node "n" of a study."""
     said, store = list[Any](), blobs or Blobs()
-    world = Services("w0", store.get, store.put, lambda *_: hx.Dag.of(), lambda work: None, threads=threads)
+    world = WorkerServices("w0", store.get, store.put, lambda *_: hx.Dag.of(), lambda work: None, threads=threads)
     execute_confined(*task_of(fn, ups, **options), said.append, world, surroundings=around, wanted=wanted)
     return Reported(list(map(checked, said)), store)
 
 
-def modules(texts: Mapping[str, str]) -> Kept:
+def modules(texts: Mapping[str, str]) -> ValueRef:
     """The owner's modules, as a study has them."""
     return values.kept("json", json.dumps(texts).encode())
 

@@ -15,7 +15,7 @@ import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
@@ -35,7 +35,7 @@ async def until(found: Callable[[], Any]) -> Any:
     return value
 
 
-def stored(blobs: FileBlobs, value: Any) -> Kept:
+def stored(blobs: FileBlobs, value: Any) -> ValueRef:
     kept = values.encode(value)
     blobs.put(kept.inline or b"")
     return kept._replace(inline=None, where="blob")

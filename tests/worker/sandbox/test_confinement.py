@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.worker.sandbox import confine, landlock, seccomp
 from hexdag_lab.worker.surroundings.process import here
 from tests.worker.sandbox import promises
@@ -70,7 +70,7 @@ def test_the_labs_files_stay_unreadable_in_a_folder_that_is_allowed(tmp_path: Pa
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).write_text("dummy")
     (project / "link").symlink_to(".hexdag/key")
-    where = {"directory": str(project), "site": Site(own=(str(project / "store/lab.db"),))}
+    where = {"directory": str(project), "site": LabLocation(own=(str(project / "store/lab.db"),))}
 
     def read(*allowed: str, **more: tuple[str, ...]) -> list[str]:
         return confined(readable, {"names": [*names, "link"]}, sandbox=hx.Sandbox(read=allowed), **where, **more).value

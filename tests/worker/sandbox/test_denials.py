@@ -17,7 +17,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.sandbox import Denial
-from hexdag_lab.worker.sandbox.access import Readable
+from hexdag_lab.worker.sandbox.access import ReadablePaths
 from hexdag_lab.worker.sandbox.denials import MOST_DENIALS, LoggedRequest, Restrictions, requests_in
 from tests.worker.sandbox.confined import LIBRARIES, MARKS, confined, modules, write
 
@@ -162,7 +162,7 @@ def test_a_crash_in_compiled_code_names_its_line() -> None:
 
 def test_a_forged_log_is_bounded_and_names_only_what_is_withheld(project: str) -> None:
     variables = [f"V{number}" for number in range(100)]
-    withheld = Restrictions(hx.Sandbox(), project, Readable.of((), project), variables, ())
+    withheld = Restrictions(hx.Sandbox(), project, ReadablePaths.of((), project), variables, ())
     lines = [["variable", "UNSET", False], ["file", "/no/such", False], ["file", sys.executable, False], ["x"], 3]
     lines += [["network", "\x1b[2J", False], ["write", "a" * 10_000, False], ["file", "/a\0", False]]
     assert withheld.denials(requests_in(b"\xff\n" + "\n".join(map(json.dumps, lines)).encode())) == ()
@@ -170,7 +170,7 @@ def test_a_forged_log_is_bounded_and_names_only_what_is_withheld(project: str) -
 
 
 def test_an_error_about_a_gpu_gets_advice_only_if_there_is_one(project: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    withheld = Restrictions(hx.Sandbox(), project, Readable.of((), project), (), ())
+    withheld = Restrictions(hx.Sandbox(), project, ReadablePaths.of((), project), (), ())
     for is_there, denials in ((False, ()), (True, (Denial("device"),))):
         monkeypatch.setattr("hexdag_lab.worker.sandbox.denials.has_gpu", lambda is_there=is_there: is_there)
         assert withheld.denials([], "RuntimeError: No CUDA GPUs are available") == denials

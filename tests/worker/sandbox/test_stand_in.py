@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.worker.sandbox.servers import PREFIX
 from tests.worker.sandbox.confined import MARKS, confined, write
 
@@ -43,7 +43,7 @@ def inside(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         return {path: path.lstat().st_ctime_ns for path in tmp_path.rglob("*")}
 
     def run(fn: Any, *read: str, **given: Any) -> Any:
-        before, site = files(), Site(host=os.uname().nodename)
+        before, site = files(), LabLocation(host=os.uname().nodename)
         reported = confined(fn, given, directory=str(tmp_path / "project"), sandbox=hx.Sandbox(read=read), site=site)
         assert files() == before
         return reported

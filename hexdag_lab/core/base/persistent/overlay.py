@@ -20,7 +20,7 @@ SMALL_LAYER = (
 )
 
 
-class Overlay(Mapping[str, V]):
+class LayeredMap(Mapping[str, V]):
     """An immutable mapping from text to values; `update` returns a new one. `len` is O(n)."""
 
     __slots__ = ("_layers",)
@@ -48,15 +48,15 @@ class Overlay(Mapping[str, V]):
                 break
         raise KeyError(key)
 
-    def set(self, key: str, value: V) -> Overlay[V]:
+    def set(self, key: str, value: V) -> LayeredMap[V]:
         """A map in which `key` has `value`."""
         return self.update({key: value})
 
-    def delete(self, key: str) -> Overlay[V]:
+    def delete(self, key: str) -> LayeredMap[V]:
         """A map without `key`."""
         return self.update({key: None})
 
-    def update(self, changes: Mapping[str, V | None]) -> Overlay[V]:
+    def update(self, changes: Mapping[str, V | None]) -> LayeredMap[V]:
         """A map with these changes; None deletes a key. Keeps the dict itself: do not change it afterwards."""
         if not changes:
             return self
@@ -65,11 +65,11 @@ class Overlay(Mapping[str, V]):
             changes, layers = {**layers[0], **changes}, layers[1:]
         else:  # merged in this map too, so that several edits of it merge only once
             self._layers = layers = _settled(layers)
-        new: Overlay[V] = Overlay.__new__(Overlay)
+        new: LayeredMap[V] = LayeredMap.__new__(LayeredMap)
         new._layers = (changes, *layers)
         return new
 
-    def diff(self, other: Overlay[V]) -> Iterator[tuple[str, V | None, V | None]]:
+    def diff(self, other: LayeredMap[V]) -> Iterator[tuple[str, V | None, V | None]]:
         """(key, value here, value there) for each key whose values are not the same object; None where it is missing.
 
         Takes O(edits) if one map was made from the other by a few edits, else O(n)."""
@@ -85,7 +85,7 @@ class Overlay(Mapping[str, V]):
         return (key for key, _ in self.items())
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Overlay) and (self is other or dict(self.items()) == dict(other.items()))
+        return isinstance(other, LayeredMap) and (self is other or dict(self.items()) == dict(other.items()))
 
     __hash__ = None  # type: ignore[assignment]  # tests compare it, but nothing uses it as a key
 
@@ -99,7 +99,7 @@ class Overlay(Mapping[str, V]):
         return len(_merged(self._layers)[0])
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Overlay, (dict(self.items()),)
+        return LayeredMap, (dict(self.items()),)
 
     def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, not a view
         """All keys and values, in no particular order."""
@@ -128,3 +128,6 @@ def _merged(layers: Layers[V], last: bool = True) -> Layers[V]:
         for key in [key for key, value in merged.items() if value is None]:
             del merged[key]
     return (merged,)
+
+
+Overlay = LayeredMap  # its name until 0.8

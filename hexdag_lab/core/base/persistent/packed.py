@@ -11,14 +11,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, Generic, TypeVar, overload
 
-from .overlay import Overlay
+from .overlay import LayeredMap
 
 V = TypeVar("V")
 T = TypeVar("T")
 
 GENERATION = 512  #: keys; the latest two generations are not packed
 PAGE = 64  #: values that are packed, and read, together
-_EMPTY = Overlay[Any]({})
+_EMPTY = LayeredMap[Any]({})
 
 
 class _Page(Generic[V]):
@@ -54,7 +54,11 @@ class PackedMap(Mapping[str, V]):
     __slots__ = ("_count", "_old", "_pages", "_young")
 
     def __init__(
-        self, young: Overlay[V] = _EMPTY, count: int = 0, old: Overlay[V] = _EMPTY, pages: Overlay[_Page[V]] = _EMPTY
+        self,
+        young: LayeredMap[V] = _EMPTY,
+        count: int = 0,
+        old: LayeredMap[V] = _EMPTY,
+        pages: LayeredMap[_Page[V]] = _EMPTY,
     ) -> None:
         self._young, self._count, self._old, self._pages = young, count, old, pages
 
@@ -83,7 +87,7 @@ class PackedMap(Mapping[str, V]):
         for start in range(0, len(unchanged), PAGE):
             values = dict(unchanged[start : start + PAGE])
             pages |= dict.fromkeys(values, _Page(zlib.compress(pickle.dumps(values))))
-        return PackedMap(Overlay({key: value}), 1, Overlay(dict(self._young.items())), self._pages.update(pages))
+        return PackedMap(LayeredMap({key: value}), 1, LayeredMap(dict(self._young.items())), self._pages.update(pages))
 
     def delete(self, *keys: str) -> PackedMap[V]:
         """Return a map without some keys."""
@@ -91,7 +95,7 @@ class PackedMap(Mapping[str, V]):
         count = self._count - sum(key in self._young for key in gone)
         return PackedMap(self._young.update(gone), count, self._old.update(gone), self._pages.update(gone))
 
-    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `Overlay`
+    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `LayeredMap`
         values = {key: page.read(keep=True)[key] for key, page in self._pages.items()}
         values.update(self._old.items())
         values.update(self._young.items())
@@ -110,12 +114,12 @@ class PackedMap(Mapping[str, V]):
         return self._count > 0 or len(self) > 0
 
 
-class PartlyPacked(Overlay[V]):
-    """An `Overlay` in which chosen values are packed. After `items` or `values`, they stay unpacked until `pack`."""
+class PartlyPacked(LayeredMap[V]):
+    """A `LayeredMap` in which chosen values are packed. After `items` or `values`, they stay unpacked until `pack`."""
 
     __slots__ = ("_stored", "_unpacked")
 
-    def __init__(self, stored: Overlay[Any], unpacked: dict[_Page[V], dict[str, V]] | None = None) -> None:
+    def __init__(self, stored: LayeredMap[Any], unpacked: dict[_Page[V], dict[str, V]] | None = None) -> None:
         self._stored = stored  # it has a page in place of each packed value
         self._layers = stored._layers
         self._unpacked = {} if unpacked is None else unpacked
@@ -132,10 +136,10 @@ class PartlyPacked(Overlay[V]):
             raise KeyError(key)
         return value
 
-    def update(self, changes: Mapping[str, V | None]) -> Overlay[V]:
+    def update(self, changes: Mapping[str, V | None]) -> LayeredMap[V]:
         return PartlyPacked(self._stored.update(changes), self._unpacked)
 
-    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `Overlay`
+    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `LayeredMap`
         for key, value in self._stored.items():
             if not isinstance(value, _Page):
                 yield key, value
@@ -148,10 +152,10 @@ class PartlyPacked(Overlay[V]):
         return PartlyPacked, (self._stored,)
 
 
-def pack(values: Overlay[V], keys: Iterable[str]) -> Overlay[V]:
+def pack(values: LayeredMap[V], keys: Iterable[str]) -> LayeredMap[V]:
     """Return an equal map in which the values of some keys are packed together. Unknown keys are skipped."""
     chosen = {key: values[key] for key in keys if key in values}
     if not chosen:
         return values
-    stored: Overlay[Any] = values._stored if isinstance(values, PartlyPacked) else values
+    stored: LayeredMap[Any] = values._stored if isinstance(values, PartlyPacked) else values
     return PartlyPacked(stored.update(dict.fromkeys(chosen, _Page(zlib.compress(pickle.dumps(chosen))))))

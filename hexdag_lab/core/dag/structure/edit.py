@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from hexdag_lab.core.base.errors import CycleError, DagError, DuplicateNode
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import Wire, check_models, check_wires, gives, wire
 
@@ -25,7 +25,7 @@ class GraphEdit:
     entries   name -> spec and wires;  places   name -> level and downstreams
     """
 
-    def __init__(self, entries: MerkleMap[Entry], places: Overlay[NodePlace]) -> None:
+    def __init__(self, entries: MerkleMap[Entry], places: LayeredMap[NodePlace]) -> None:
         self._before = entries, places
         self._entries: dict[str, Entry | None] = {}  # the changes; None for a removed node
         self._places: dict[str, NodePlace | None] = {}
@@ -33,7 +33,7 @@ class GraphEdit:
         self._respecced: set[str] = set()
         self._rewired: set[str] = set()
 
-    def maps(self) -> tuple[MerkleMap[Entry], Overlay[NodePlace]]:
+    def maps(self) -> tuple[MerkleMap[Entry], LayeredMap[NodePlace]]:
         """The maps after all edits."""
         entries, places = self._before
         return entries.update(self._entries), places.update(self._places)

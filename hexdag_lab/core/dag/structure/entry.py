@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypeAlias
 from hexdag_lab.core.base.encoding import composed
 from hexdag_lab.core.base.errors import UnknownNode
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.node import NodeSpec, name_of
 from hexdag_lab.core.dag.wiring import MANY, Wire, needs_item_parameter
 
@@ -30,8 +30,8 @@ class Entry(NamedTuple):
         return sha256(self.spec.identity() + wires.encode("utf-8", "surrogatepass")).digest()
 
 
-Downs: TypeAlias = tuple[str, ...] | Overlay[bool]
-"""The names of downstreams, unordered. More than `MAX_TUPLE` are an `Overlay`, which makes edits at a hub cheap."""
+Downs: TypeAlias = tuple[str, ...] | LayeredMap[bool]
+"""The names of downstreams, unordered. More than `MAX_TUPLE` are a `LayeredMap`, which makes edits at a hub cheap."""
 
 NodePlace: TypeAlias = tuple[int, Downs]
 """The level and the downstreams of a node. They share a record, so that an edit finds both with one lookup."""
@@ -41,7 +41,7 @@ MAX_TUPLE = 32
 
 def downs_of(names: Sequence[str]) -> Downs:
     """Downstreams from distinct names."""
-    return tuple(names) if len(names) <= MAX_TUPLE else Overlay(dict.fromkeys(names, True))
+    return tuple(names) if len(names) <= MAX_TUPLE else LayeredMap(dict.fromkeys(names, True))
 
 
 def with_down(downs: Downs, name: str) -> Downs:

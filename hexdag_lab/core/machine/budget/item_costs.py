@@ -9,7 +9,7 @@ from functools import lru_cache
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
 def expected_cost(state: RunState, spec: NodeSpec) -> Fraction:
@@ -63,10 +63,10 @@ def _length_of_source(state: RunState, spec: NodeSpec) -> int:
 
 
 @lru_cache(maxsize=64)  # the budget is looked at in each step
-def _length_of(kept: Kept | None) -> int:
-    if kept is None or kept.codec != "json" or kept.inline is None:
+def _length_of(ref: ValueRef | None) -> int:
+    if ref is None or ref.codec != "json" or ref.inline is None:
         return 0
     try:
-        return len(json.loads(kept.inline))
+        return len(json.loads(ref.inline))
     except (ValueError, TypeError, RecursionError):  # a worker can report anything
         return 0

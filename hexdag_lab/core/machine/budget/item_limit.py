@@ -10,7 +10,7 @@ from fractions import Fraction
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.wording import dollars
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.model_calls.amounts import mean_cost
@@ -21,7 +21,7 @@ from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReservation, CallSource
 from hexdag_lab.core.runs.run import Failure
 
-_NO_COSTS: Overlay[Fraction] = Overlay({})
+_NO_COSTS: LayeredMap[Fraction] = LayeredMap({})
 _FIX = "to allow more, call raise_budget(item=…) and then retry()"
 
 
@@ -101,7 +101,7 @@ def refusal_of_maps(budget: Budget | None, specs: Iterable[NodeSpec]) -> Refused
 # -- parts of `evolve`
 
 
-def _with_costs(state: RunState, costs: FrozenDict[Overlay[Fraction]]) -> RunState:
+def _with_costs(state: RunState, costs: FrozenDict[LayeredMap[Fraction]]) -> RunState:
     return state._replace(ledger=state.ledger._replace(item_costs=costs))
 
 

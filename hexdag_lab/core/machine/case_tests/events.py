@@ -9,7 +9,7 @@ from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.event import Event
 from hexdag_lab.core.runs.case_runs import CaseRole, CaseSide
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.signed import Proof
 
 from .state import StoredRun
@@ -44,7 +44,7 @@ class CaseJobChanged(Event):
     side: CaseSide = "proposed"
     keys: tuple[str, ...] = ()
     worker: str = ""
-    result: Kept | None = None
+    result: ValueRef | None = None
 
 
 @record

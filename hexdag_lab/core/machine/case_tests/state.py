@@ -11,7 +11,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.case_runs import CaseRole, CaseRun, CaseSide, ComparedCase
 from hexdag_lab.core.runs.model_calls import FREE
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
 @record
@@ -40,9 +40,9 @@ class StoredRun:
     """
 
     run: CaseRun
-    page: Kept | None = None
-    large_values: tuple[Kept, ...] = ()
-    pickles: FrozenDict[Kept] = FrozenDict()
+    page: ValueRef | None = None
+    large_values: tuple[ValueRef, ...] = ()
+    pickles: FrozenDict[ValueRef] = FrozenDict()
     planned: ReplayPlan = ReplayPlan()
     parting: ReplayPlan = ReplayPlan()
     is_fresh: bool = False
@@ -118,7 +118,7 @@ class PastCaseTest(NamedTuple):
     limit: Fraction = FREE
     paid: Fraction = FREE
     cases: FrozenDict[PastCase] = FrozenDict()
-    shared: FrozenDict[Kept | None] = FrozenDict()
+    shared: FrozenDict[ValueRef | None] = FrozenDict()
     job: CaseJob | None = None
     is_running: bool = True
     why: str = ""

@@ -28,12 +28,12 @@ from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.earlier import earlier_steps
 from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.attempt import Input, Task, content_of
-from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallSettings
 from hexdag_lab.core.runs.region import Reach, regions_of
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.shards import SHARD_FENCES, ShardRole
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import EXECUTOR
 
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
@@ -45,7 +45,8 @@ from .lost_results import lost as lost_results
 from .lost_results import make_again, needed
 from .readiness import current_wave
 
-NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
+#: None, which clean-up gets where there is no result
+NOTHING = ValueRef("json", 4, sha256(b"null").hexdigest(), b"null")
 POLL_TIMEOUT = 300.0  #: seconds, by default. A source that hangs would otherwise end all polls, unnoticed
 _RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
 
@@ -278,13 +279,13 @@ def _call_settings(state: RunState) -> CallSettings | None:
     return CallSettings(state.ledger.models, has_budget)
 
 
-def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
+def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> MapInstructions | None:
     if spec.each is None:
         return None
     concurrency = spec.concurrency
     if is_serial(state, spec) or (concurrency is None and (spec.requires or spec.exclusive)):
         concurrency = 1
-    return Each(
+    return MapInstructions(
         source=spec.each,
         code=item_key(spec),
         concurrency=concurrency,

@@ -9,13 +9,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.state import Moving, RunState
 from hexdag_lab.core.runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
 from hexdag_lab.core.runs.shards import ShardTable
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .concurrency import queued
 from .readiness import recounted, with_downs
@@ -139,10 +139,10 @@ def with_preview(state: RunState, made: ms.PreviewMade | ev.NodePreviewed) -> Ru
     """Return the state with the preview in place of its placeholder; the same object if it has no such placeholder."""
     node, preview, output = made.node, made.preview, made.output
 
-    def waits(kept: Kept | None) -> bool:
+    def waits(kept: ValueRef | None) -> bool:
         return kept is not None and kept.sha256 == made.replaces
 
-    def filled(records: Overlay[NodeRecord]) -> Overlay[NodeRecord] | None:
+    def filled(records: LayeredMap[NodeRecord]) -> LayeredMap[NodeRecord] | None:
         rec = records.get(node)
         return records.set(node, rec._replace(preview=preview, output=output)) if rec and waits(rec.preview) else None
 

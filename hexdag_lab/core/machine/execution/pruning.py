@@ -11,19 +11,19 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.queues.table import queue_of, records_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Tried
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Role
 
 KEEP = 3  #: the latest versions whose results stay, by default
 MOST_BLOBS = 1000  #: of one event, so that every store takes it
-PRUNED = "pruned"  #: `Kept.where` of a result that was given up
+PRUNED = "pruned"  #: `ValueRef.where` of a result that was given up
 
 
 class Prunable(NamedTuple):
@@ -70,7 +70,7 @@ def prunable(state: RunState, keep: int, most: int | None = None) -> Prunable:
 
 def prunable_inputs(state: RunState, limit: int | None = None) -> Prunable:
     """Return the large inputs of a run, up to `limit` blobs."""
-    inputs: dict[str, Kept] = {}
+    inputs: dict[str, ValueRef] = {}
     for _, kept in sorted(state.inputs.items()):
         if kept.blobs and (limit is None or len(blobs_in(inputs.values())) < limit):
             inputs[kept.sha256] = kept
@@ -86,7 +86,7 @@ def has_pruned_inputs(state: RunState) -> bool:
 
 
 def _without_inputs(state: RunState, digests: Container[str]) -> RunState:
-    def mark(inputs: Mapping[str, Kept]) -> FrozenDict[Kept]:
+    def mark(inputs: Mapping[str, ValueRef]) -> FrozenDict[ValueRef]:
         pruned = {name: kept._replace(where=PRUNED) for name, kept in inputs.items() if kept.sha256 in digests}
         return FrozenDict({**inputs, **pruned})
 
@@ -94,12 +94,12 @@ def _without_inputs(state: RunState, digests: Container[str]) -> RunState:
     return state._replace(inputs=mark(state.inputs), versions=versions)
 
 
-def blobs_in(values: Iterable[Kept | None]) -> set[str]:
+def blobs_in(values: Iterable[ValueRef | None]) -> set[str]:
     """Return the blobs that some values need."""
     return {name for kept in values if kept is not None for name in kept.blobs}
 
 
-def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
+def _in_use(state: RunState, keep: int) -> Iterator[ValueRef | None]:
     """All values of a run that are needed, or cannot be made again."""
     for version in state.versions:
         yield from version.inputs.values()
@@ -130,7 +130,7 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
             yield from (made.result for made in proposal.made)
 
 
-def _used_by_cases(state: RunState) -> Iterator[Kept | None]:
+def _used_by_cases(state: RunState) -> Iterator[ValueRef | None]:
     """Equal values share a blob, so that of an old shared result may also be a case's own."""
     cases = queue_of(state).cases
     for case in cases.values():
@@ -154,7 +154,7 @@ def results_pruned(state: RunState, e: ev.ResultsPruned) -> RunState:
     if e.is_data:
         return _without_inputs(state, results)
 
-    def marked(nodes: Overlay[NodeRecord]) -> Overlay[NodeRecord]:
+    def marked(nodes: LayeredMap[NodeRecord]) -> LayeredMap[NodeRecord]:
         found = {name: rec._replace(result=kept) for name, rec in nodes.items() if (kept := _pruned(rec, results))}
         return nodes.update(found) if found else nodes
 
@@ -170,7 +170,7 @@ def results_pruned(state: RunState, e: ev.ResultsPruned) -> RunState:
     return state._replace(versions=versions, nodes=nodes, gone=gone, trials=FrozenDict(trials))
 
 
-def _pruned(rec: NodeRecord | Tried, results: Container[str]) -> Kept | None:
+def _pruned(rec: NodeRecord | Tried, results: Container[str]) -> ValueRef | None:
     """The result of a record as a pruned one, if it is among these."""
     kept = rec.result
     return kept._replace(where=PRUNED) if kept and kept.where == "blob" and kept.sha256 in results else None

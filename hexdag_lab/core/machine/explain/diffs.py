@@ -12,7 +12,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.cells import CELLS, Prompts, has_regions
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.display.export import ExportedModule, module_text
-from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from hexdag_lab.core.dag.code.display.hidden import NOTHING_HIDDEN, HiddenCode
 from hexdag_lab.core.dag.code.display.text_diff import Differ, FunctionText, TextDiff
 from hexdag_lab.core.dag.code.secrets import masked
 from hexdag_lab.core.dag.code.source.literals import literal, quoted
@@ -26,7 +26,7 @@ from hexdag_lab.core.runs.experiment import BASELINE, CONTROL
 from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.pinned import SETTINGS
 from hexdag_lab.core.runs.run import Outcome
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .conversation import previous
 
@@ -37,7 +37,7 @@ def proposal_diff(
     *,
     values: bool = True,
     earlier: FunctionText | None = None,
-    hidden: Hidden = NOTHING_HIDDEN,
+    hidden: HiddenCode = NOTHING_HIDDEN,
     graph: TextDiff | None = None,
     prompts: Prompts = (),
     names_known: bool = False,
@@ -93,7 +93,12 @@ def _is_of_file(state: RunState) -> bool:
 
 
 def revision_diff(
-    state: RunState, proposal: Proposal, *, values: bool = True, hidden: Hidden = NOTHING_HIDDEN, prompts: Prompts = ()
+    state: RunState,
+    proposal: Proposal,
+    *,
+    values: bool = True,
+    hidden: HiddenCode = NOTHING_HIDDEN,
+    prompts: Prompts = (),
 ) -> TextDiff:
     """Return what a revision changes against the proposal that it answers; empty for a first proposal."""
     old = previous(state, proposal)
@@ -133,7 +138,7 @@ def versions_diff(
     *,
     values: bool = True,
     earlier: FunctionText | None = None,
-    hidden: Hidden = NOTHING_HIDDEN,
+    hidden: HiddenCode = NOTHING_HIDDEN,
     prompts: Prompts = (),
 ) -> TextDiff:
     """Return the diff between the versions with two numbers. The options are those of `proposal_diff`."""
@@ -156,7 +161,7 @@ def experiment_diff(
     *,
     against: str = "",
     earlier: FunctionText | None = None,
-    hidden: Hidden = NOTHING_HIDDEN,
+    hidden: HiddenCode = NOTHING_HIDDEN,
     prompts: Prompts = (),
     is_for_agent: bool = False,
 ) -> TextDiff:
@@ -186,7 +191,7 @@ def change_diff(
     labels: tuple[str, str],
     *,
     earlier: FunctionText | None = None,
-    hidden: Hidden = NOTHING_HIDDEN,
+    hidden: HiddenCode = NOTHING_HIDDEN,
     prompts: Prompts = (),
 ) -> TextDiff:
     """Return the diff between two changes of a study's baseline."""
@@ -200,7 +205,7 @@ def _is_baselines(state: RunState, name: str, value: Any) -> bool:
     return any(entry.spec.data.get(name) == value for entry in state.versions[0].dag.entries.values())
 
 
-def _add_inputs(differ: Differ, old: Mapping[str, Kept], new: Mapping[str, Kept | None], values: bool) -> None:
+def _add_inputs(differ: Differ, old: Mapping[str, ValueRef], new: Mapping[str, ValueRef | None], values: bool) -> None:
     for name, kept in sorted(new.items()):
         was = old.get(name)
         if was is not None and kept is not None and was.sha256 == kept.sha256:
@@ -252,16 +257,16 @@ def set_by_hand(state: RunState, number: int) -> dict[str, Outcome]:
     }
 
 
-def value_text(name: str, kept: Kept, values: bool = True) -> str:
+def value_text(name: str, ref: ValueRef, values: bool = True) -> str:
     """Return a stored value as Python if it is JSON in the journal, and else its size."""
-    if values and kept.inline is not None and is_json(kept):
-        return literal(masked(name, json.loads(kept.inline)))
-    return f"...  # {kept.size:,} bytes"
+    if values and ref.inline is not None and is_json(ref):
+        return literal(masked(name, json.loads(ref.inline)))
+    return f"...  # {ref.size:,} bytes"
 
 
-def is_json(kept: Kept) -> bool:
+def is_json(ref: ValueRef) -> bool:
     """Whether a stored value is JSON in the journal."""
-    return kept.codec == "json" and kept.inline is not None
+    return ref.codec == "json" and ref.inline is not None
 
 
 def _is_owners(state: RunState, name: str, value: Any) -> bool:

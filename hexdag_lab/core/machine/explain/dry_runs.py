@@ -13,7 +13,7 @@ from hexdag_lab.core.machine.steps.unmarked_tools import MAX_NAMED
 from hexdag_lab.core.runs.run import SETTLED
 from hexdag_lab.core.runs.steps import StepKind
 from hexdag_lab.core.runs.surroundings import RunNotice
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 MAX_REQUESTS = 2  #: in a sentence
 DRY_RUN = "Dry run: actions are only listed."
@@ -65,7 +65,7 @@ def _requests_of(state: RunState, nodes: Collection[str], kind: StepKind) -> lis
     return names
 
 
-def inputs_digest(inputs: Mapping[str, Kept]) -> str:
+def inputs_digest(inputs: Mapping[str, ValueRef]) -> str:
     return hash_of([[name, inputs[name].sha256] for name in sorted(inputs)]).hex()
 
 

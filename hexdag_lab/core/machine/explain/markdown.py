@@ -9,7 +9,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
-from hexdag_lab.core.base.word_diff import LONG_LINE, Stretch, excerpt, marked_lines
+from hexdag_lab.core.base.word_diff import LONG_LINE, LineSegment, excerpt, marked_lines
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.finding import count_passed
 from hexdag_lab.core.evidence.fix_summary import NO_VERDICT
@@ -145,7 +145,7 @@ def changed_words(diff: Sequence[str]) -> str:
     return f"The changed words:\n\n{_list(items)}"
 
 
-def _with_tag(stretch: Stretch, tag: str) -> str:
+def _with_tag(stretch: LineSegment, tag: str) -> str:
     text = escape(_MARKUP.sub(r"\\\g<0>", safe_line(stretch.text)), quote=False)
     return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
 

@@ -6,7 +6,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.model_calls import (
@@ -121,7 +121,7 @@ class CallLedger(NamedTuple):
     entries: PackedMap[CallEntry] = PackedMap()
     open: FrozenDict[CallReservation] = FrozenDict()
     held: Fraction = FREE
-    accounts: Overlay[CallAccount] = Overlay({})
+    accounts: LayeredMap[CallAccount] = LayeredMap({})
     answers: PackedMap[RecordedAnswer] = PackedMap()
     routes: FrozenDict[ModelRoute] = FrozenDict()
     refused: FrozenDict[Fraction] = FrozenDict()
@@ -131,7 +131,7 @@ class CallLedger(NamedTuple):
     holds: FrozenDict[SpendingHold] = FrozenDict()
     earlier_prices: FrozenDict[Fraction] = FrozenDict()
     refused_cases: frozenset[str] = frozenset()
-    item_costs: FrozenDict[Overlay[Fraction]] = FrozenDict()
+    item_costs: FrozenDict[LayeredMap[Fraction]] = FrozenDict()
     unbilled: PackedMap[str] = PackedMap()
     estimated_studies: frozenset[str] = frozenset()
 

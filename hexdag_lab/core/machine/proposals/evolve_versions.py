@@ -23,7 +23,7 @@ from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 from hexdag_lab.core.runs.rank import rank_changes
 from hexdag_lab.core.runs.reuse import UNUSED, Reuse, made_again
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, Outcome
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
 def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
@@ -168,7 +168,7 @@ def _made_stale(state: RunState, dag: Dag, e: ev.VersionCommitted, reopened: set
     return {name: why for name, why in found.items() if name not in reopened and name not in change.results}
 
 
-def _result(nodes: Mapping[str, NodeRecord], name: str) -> Kept | None:
+def _result(nodes: Mapping[str, NodeRecord], name: str) -> ValueRef | None:
     return nodes[name].result if name in nodes else None
 
 

@@ -9,13 +9,13 @@ from dataclasses import replace
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
 from hexdag_lab.core.machine.execution.pruning import is_pruned, needs_pruned, to_make_again
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.inputs import differing, readers
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 _TO_RETRY = frozenset({NodeState.FAILED, NodeState.CANCELLED})
 _HAS_RUN = _TO_RETRY | {NodeState.SUCCEEDED, NodeState.SKIPPED}
@@ -79,7 +79,7 @@ def refreshed_by(state: RunState, change: Changeset) -> tuple[str, ...]:
     return tuple(sorted(asked & edited.union(dag.below(*edited))))
 
 
-def set_by_hand(state: RunState, node: str, result: Kept, by: str, reason: str, text: str = "") -> Changeset:
+def set_by_hand(state: RunState, node: str, result: ValueRef, by: str, reason: str, text: str = "") -> Changeset:
     """The change that sets the result of a node by hand. `text` shows the value."""
     why = f"set by {by}" + (f": {reason}" if reason else "")
     return Changeset.on(state.dag).with_results({node: Outcome(NodeState.SUCCEEDED, result, why=why, by=by, text=text)})
@@ -164,7 +164,7 @@ def reverted(state: RunState, number: int) -> Changeset:
 
 def unstored(state: RunState, number: int) -> bool:
     """Whether a result that a version had is still being stored."""
-    nodes = state.versions[number - 1].nodes if type(number) is int and 1 <= number < state.version else Overlay({})
+    nodes = state.versions[number - 1].nodes if type(number) is int and 1 <= number < state.version else LayeredMap({})
     waits = {item[:2] for item in state.unstored}
     return any((name, rec.fence) in waits and rec.in_pool for name, rec in nodes.items())
 
@@ -201,7 +201,7 @@ def forged(state: RunState, change: Changeset, by: str) -> str:
         return pruned
     for name, kept in change.inputs.items():
         earlier = any(version.inputs.get(name) == kept for version in state.versions)
-        if not earlier and (not isinstance(kept, Kept | None) or seat is None or not seat.human):
+        if not earlier and (not isinstance(kept, ValueRef | None) or seat is None or not seat.human):
             return f"only a person can change the input {name}"
     for name, outcome in change.results.items():
         if outcome is None:

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import ProposedCall
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import EXECUTOR, Role, Seat
 from hexdag_lab.core.votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
 from hexdag_lab.core.votes.policy import Electorate, Verdict
@@ -93,7 +93,7 @@ def refer_if_needed(step: Step, proposal: Proposal) -> None:
 def _secret_draw(step: Step, proposal: Proposal) -> Fraction:
     """Return a number from 0 to below 1 that no ballot can change, and that takes the lab's key to foresee."""
     subject = hash_of(("spot check", origin(step.state), proposal.id)).hex()
-    signed = step.sign(Kept("pickle", 0, subject))  # other codecs get no signature
+    signed = step.sign(ValueRef("pickle", 0, subject))  # other codecs get no signature
     return Fraction(int.from_bytes(hash_of((subject, signed.mac))[:8]), 2**64)
 
 

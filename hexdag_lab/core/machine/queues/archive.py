@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.codec import decode, encode, named_fields, register
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap, pack
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.core.machine import events as ev
@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import CallReceipt
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .table import queue_of
 
@@ -47,7 +47,7 @@ class WholeCase(NamedTuple):
 
 # Pages outlive releases, so the fields of these classes keep their names.
 named_fields(CaseRecord, CallEntry, RecordedAnswer, ScopeRecord, PassProgress)
-register(Overlay, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: Overlay(dict(decode(d["v"]))))
+register(LayeredMap, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: LayeredMap(dict(decode(d["v"]))))
 
 PageEntry = dict[str, str]
 
@@ -130,7 +130,7 @@ def _is_unbilled(state: RunState, call: CallReceipt) -> bool:
     return bool(call.response) and state.ledger.unbilled.get(call.response) == call.id
 
 
-def _small_row(case: WholeCase, page: Kept) -> CaseRecord:
+def _small_row(case: WholeCase, page: ValueRef) -> CaseRecord:
     row = case.row
     values = [row.value, *(result.value for result in row.results.values())]
     values += [step.outcome.value for step in case.steps if step.outcome is not None]
@@ -157,14 +157,14 @@ def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord
 def with_only(state: RunState, case: WholeCase) -> RunState:
     """Return a state for readers, in which the steps and calls are those of one case."""
     nodes = {name: own._replace(scopes=PackedMap()) for name, own in state.steps.nodes.items()}
-    steps = StepRecord(nodes=Overlay(nodes), actors=state.steps.actors)
+    steps = StepRecord(nodes=LayeredMap(nodes), actors=state.steps.actors)
     for step in case.steps:
         steps = steps.with_entry(step)
     for stage, name, scope in case.scopes:
         steps = steps.with_scope(stage, name, scope)
     ledger = state.ledger._replace(
-        entries=PackedMap(old=Overlay({call.receipt.id: call for call in case.calls})),
-        answers=PackedMap(old=Overlay(dict(case.answers))),
+        entries=PackedMap(old=LayeredMap({call.receipt.id: call for call in case.calls})),
+        answers=PackedMap(old=LayeredMap(dict(case.answers))),
     )
     queue = queue_of(state)
     return state._replace(

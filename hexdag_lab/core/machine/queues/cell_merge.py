@@ -17,7 +17,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.inputs import differing, inputs_after
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 CELL = "lab.queue"  #: what its proposals follow, in place of a notebook's name
 INPUT = "the input "  #: begins the name of such a part
@@ -27,7 +27,7 @@ class QueueContent(NamedTuple):
     """What a version, a proposal or the cell gives to a queue."""
 
     dag: Dag
-    inputs: Mapping[str, Kept]
+    inputs: Mapping[str, ValueRef]
 
 
 @dataclass

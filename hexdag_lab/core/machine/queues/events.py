@@ -9,7 +9,7 @@ from hexdag_lab.core.machine.event import Event
 from hexdag_lab.core.runs.cases import CaseState, NewCase, QueueTerms, StageResult
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.signed import Proof
 
 WalkerChange = Literal["submitted", "started", "loaded", "closing", "ended", "no_room", "lost", "unfit"]
@@ -159,7 +159,7 @@ class CasesArchived(Event):
     """Ended cases leave only small rows in the state. The blob `page` has their whole records."""
 
     keys: tuple[str, ...]
-    page: Kept
+    page: ValueRef
 
 
 @record

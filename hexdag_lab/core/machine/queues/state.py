@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.heap import Heap, pop, push
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
@@ -112,7 +112,7 @@ class QueueState(NamedTuple):
 
     terms: QueueTerms
     last_fence: int = 0
-    cases: Overlay[CaseRecord] = Overlay({})
+    cases: LayeredMap[CaseRecord] = LayeredMap({})
     archived: PackedMap[CaseRecord] = PackedMap()
     archived_count: int = 0
     archived_cost: Fraction = Fraction(0)
@@ -127,13 +127,13 @@ class QueueState(NamedTuple):
     walkers: FrozenDict[Walker] = FrozenDict()
     unloadable: FrozenDict[LoadFailure] = FrozenDict()
     full_at: float | None = None
-    ratings: Overlay[Rating] = Overlay({})
+    ratings: LayeredMap[Rating] = LayeredMap({})
     tests: tuple[CheckColumn, ...] = ()
     changed_at: float = 0.0
     recent_costs: tuple[float, ...] = ()
     max_reserved: Fraction = Fraction(0)
-    lines: Overlay[tuple[str, ...]] = Overlay({})
-    latest: Overlay[str] = Overlay({})
+    lines: LayeredMap[tuple[str, ...]] = LayeredMap({})
+    latest: LayeredMap[str] = LayeredMap({})
     deadlines: Heap = None
 
     @property
@@ -310,7 +310,7 @@ def _is_fresh(case: CaseRecord | None) -> bool:
     return case is not None and case.state == "waiting" and not case.version and not case.is_behind
 
 
-def _from_first_listener(deadlines: Heap, cases: Overlay[CaseRecord]) -> Heap:
+def _from_first_listener(deadlines: Heap, cases: LayeredMap[CaseRecord]) -> Heap:
     """Drop the first deadlines, as long as their listeners have gone."""
     while deadlines is not None:
         (due,), key = deadlines.first

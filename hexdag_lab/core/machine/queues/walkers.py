@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.stages import source_parameters
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.steps.waits import end_step
 from hexdag_lab.core.runs.attempt import Input, StageTask, Task
 from hexdag_lab.core.runs.attempt_kind import WALKER
 from hexdag_lab.core.runs.cases import KILLS_WORKERS
-from hexdag_lab.core.runs.items import Each
+from hexdag_lab.core.runs.items import MapInstructions
 from hexdag_lab.core.runs.run import Failure, NodeRecord
 from hexdag_lab.core.runs.shards import MAX_LOSSES, ShardRole
 from hexdag_lab.core.runs.steps import EarlierSteps, StepOutcome, Wake
@@ -86,7 +86,7 @@ def walker_task(state: RunState, walker: Walker) -> Task:
         versions=state.versions[: walker.version],
         dag=version.dag,
         inputs=version.inputs.without({graph.source}),
-        nodes=Overlay(records),
+        nodes=LayeredMap(records),
         steps=StepRecord(),  # a map is told of all its earlier items, which here grow without end
     )
     stages = tuple(_stage_of(then, name) for name in graph.stages)
@@ -118,7 +118,7 @@ def _stage_of(state: RunState, name: str) -> StageTask:
     shared = tuple(wanted for wanted in task.inputs if wanted not in own)
     if graph.source not in state.dag:
         own += [Input(param, graph.source, 0) for param in source_parameters(entry, graph.source)]
-    each = Each(
+    each = MapInstructions(
         source=spec.each or "",
         code="",
         retries=spec.retries,

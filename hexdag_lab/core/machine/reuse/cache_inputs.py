@@ -11,10 +11,10 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.inputs import taken_by_parameter
 from hexdag_lab.core.runs.reuse import Part, Recipe, recipe
 from hexdag_lab.core.runs.run import NodeRecord
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 
-def given(state: RunState, name: str) -> list[tuple[str, Kept]]:
+def given(state: RunState, name: str) -> list[tuple[str, ValueRef]]:
     """The run's inputs that fill a node's parameters."""
     taken = taken_by_parameter(state.dag.entries[name], state.inputs)
     return [(param, state.inputs[key]) for param, key in taken.items()]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.keys import reusable
 from hexdag_lab.core.machine import events as ev
@@ -46,7 +46,7 @@ def _awaits(rec: NodeRecord | None, fence: int) -> bool:
     return rec is not None and rec.fence == fence and rec.in_pool
 
 
-def _with_stored(dag: Dag, nodes: Overlay[NodeRecord], e: ev.NodeKept) -> Overlay[NodeRecord]:
+def _with_stored(dag: Dag, nodes: LayeredMap[NodeRecord], e: ev.NodeKept) -> LayeredMap[NodeRecord]:
     """The result has a digest now, which the recipes of those below it may have lacked."""
     rec = nodes[e.node]
     reuse = rec.reuse._replace(seq=e.seq) if rec.reuse.made else rec.reuse

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.steps import EarlierSteps, is_keyed_scope
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .record import ScopeRecord
 
@@ -48,7 +48,7 @@ def _acted_below(state: RunState, node: str) -> frozenset[str]:
     return frozenset(filter(is_keyed_scope, acted))
 
 
-def _former_rows(state: RunState, node: str, acted_below: frozenset[str]) -> tuple[Kept, ...]:
+def _former_rows(state: RunState, node: str, acted_below: frozenset[str]) -> tuple[ValueRef, ...]:
     """Return the rows of the versions in which these items have acted, and of the last one with a result."""
     if not acted_below:
         return ()

@@ -9,7 +9,7 @@ from typing import Any, Literal, NamedTuple
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
@@ -157,14 +157,14 @@ class PassProgress(NamedTuple):
     """
 
     steps: tuple[str, ...] = ()
-    seen: Overlay[str] = Overlay({})
+    seen: LayeredMap[str] = LayeredMap({})
     recent: tuple[Mark, ...] = ()
     asked_by: str = ""
     rejected: FrozenDict[str] = FrozenDict()
     rejected_in_a_row: int = 0
     asked_tools: tuple[str, ...] = ()
     failed: tuple[str, ...] = ()
-    reworded: Overlay[str] = Overlay({})
+    reworded: LayeredMap[str] = LayeredMap({})
 
 
 @wide
@@ -184,8 +184,8 @@ class ScopeRecord(NamedTuple):
     """
 
     item: Any = None
-    tools: Overlay[str] = Overlay({})
-    requests: Overlay[str] = Overlay({})
+    tools: LayeredMap[str] = LayeredMap({})
+    requests: LayeredMap[str] = LayeredMap({})
     pass_id: PassId = (0, 0, 0)
     stamp: RestartCounts = RestartCounts()
     began: float = 0.0
@@ -213,7 +213,7 @@ class CaseMatch(NamedTuple):
     causes: frozenset[str] = frozenset()
     nodes: tuple[str, ...] = ()
     actions: FrozenDict[tuple[str, ...]] = FrozenDict()
-    taken: Overlay[str] = Overlay({})
+    taken: LayeredMap[str] = LayeredMap({})
 
 
 @wide
@@ -234,7 +234,7 @@ class NodeSteps(NamedTuple):
     scopes: PackedMap[ScopeRecord] = PackedMap()
     stamp: RestartCounts = RestartCounts()
     item_reruns: FrozenDict[RestartCounts] = FrozenDict()
-    acted: Overlay[int] = Overlay({})
+    acted: LayeredMap[int] = LayeredMap({})
     released: frozenset[str] = frozenset()
     has_asked: bool = False
     marked: frozenset[str] = frozenset()
@@ -265,8 +265,8 @@ class StepRecord(NamedTuple):
         awaited: By request, the steps in `waits` that have it. `node_waits` has those that belong to no case.
     """
 
-    entries: Overlay[StepEntry] = Overlay({})
-    nodes: Overlay[NodeSteps] = Overlay({})
+    entries: LayeredMap[StepEntry] = LayeredMap({})
+    nodes: LayeredMap[NodeSteps] = LayeredMap({})
     waits: FrozenDict[str] = FrozenDict()
     running: FrozenDict[str] = FrozenDict()
     actors: FrozenDict[int] = FrozenDict()
@@ -275,8 +275,8 @@ class StepRecord(NamedTuple):
     latest_actions: tuple[str, ...] = ()
     earlier_actions: FrozenDict[str] = FrozenDict()
     without_slot: FrozenDict[tuple[int, str]] = FrozenDict()
-    by_key: Overlay[str] = Overlay({})
-    awaited: Overlay[frozenset[str]] = Overlay({})
+    by_key: LayeredMap[str] = LayeredMap({})
+    awaited: LayeredMap[frozenset[str]] = LayeredMap({})
     node_waits: frozenset[str] = frozenset()
 
     def of_node(self, node: str) -> NodeSteps:

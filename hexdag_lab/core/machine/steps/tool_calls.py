@@ -20,7 +20,7 @@ from hexdag_lab.core.runs.injected_fields import differing_fields, list_fields, 
 from hexdag_lab.core.runs.question import HAS_FAILED, RUN_AGAIN, WAS_DONE, Question
 from hexdag_lab.core.runs.result_metrics import is_hidden
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, StepPlace, call_text
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
@@ -413,4 +413,4 @@ def _has_private_input(state: RunState, node: str, place: StepPlace) -> bool:
 
 def outcome_with(value: object) -> StepOutcome:
     data = json.dumps(value).encode()
-    return StepOutcome("done", Kept("json", len(data), sha256(data).hexdigest(), data))
+    return StepOutcome("done", ValueRef("json", len(data), sha256(data).hexdigest(), data))

@@ -9,7 +9,7 @@ from hexdag_lab.core.runs.early_stop import EarlyStop
 from hexdag_lab.core.runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.planners import Planners
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.core.votes.signed import Proof
@@ -72,8 +72,8 @@ class ExperimentEnded(Event):
     score: float | None = None
     failed: str = ""
     failure: Failure | None = None
-    preview: Kept | None = None
-    outputs: tuple[tuple[str, Kept], ...] = ()
+    preview: ValueRef | None = None
+    outputs: tuple[tuple[str, ValueRef], ...] = ()
     metrics: FrozenDict[float] = NO_METRICS
     noise: float | None = None
     early_stop: EarlyStop | None = None

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.evidence.study_note import StudyNote
 from hexdag_lab.core.machine import events as ev
@@ -30,8 +30,8 @@ def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
         seconds=e.terms.baseline_seconds,
         metrics=e.terms.baseline.metrics,
     )
-    graphs = Overlay({state.dag.digest.hex(): BASELINE})
-    study = StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline}), graphs=graphs)
+    graphs = LayeredMap({state.dag.digest.hex(): BASELINE})
+    study = StudyState(e.terms, e.opening, e.by, e.at, LayeredMap({BASELINE: baseline}), graphs=graphs)
     study = study._replace(planners=e.planners)
     is_automatic = bool(e.terms.agents) and all(is_built_in(state, name) for name in e.terms.agents)
     return state._replace(study=study._replace(notes=e.terms.earlier_notes, is_automatic=is_automatic))
@@ -250,7 +250,7 @@ def _proposed(study: StudyState, e: ev.ExperimentProposed) -> StudyState:
 
 
 def _dropped(study: StudyState, e: ev.EvaluationsDropped) -> StudyState:
-    return study._replace(evaluations=Overlay({key: study.evaluations[key] for key in e.kept}))
+    return study._replace(evaluations=LayeredMap({key: study.evaluations[key] for key in e.kept}))
 
 
 def without_agent(state: RunState, agent: str) -> RunState:

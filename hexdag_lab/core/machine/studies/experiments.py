@@ -18,7 +18,7 @@ from hexdag_lab.core.runs.early_stop import EarlyStop
 from hexdag_lab.core.runs.experiment import BASELINE, STOPPED, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.core.runs.sandbox import Measure
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Role
 
 from .columns import refuse_denied
@@ -247,7 +247,7 @@ def _end_if_done(step: Step, experiment: ExperimentRecord, found: Progress) -> b
     return True
 
 
-def _noise(measure: Measure, parent: Kept | None) -> float | None:
+def _noise(measure: Measure, parent: ValueRef | None) -> float | None:
     """Return the standard error of a gain. A shared evaluation may have been compared with another parent."""
     if parent is None or measure.values is None:
         return None

@@ -21,7 +21,7 @@ from hexdag_lab.core.machine.steps.inheritance import actions_to_inherit
 from hexdag_lab.core.proposals.proposal import Check, Proposal, ProposalState
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import NodeRecord, NodeState, Outcome
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.plan_parts import ModelFacts
 from hexdag_lab.core.studies.terms import Basis, StudyExtension, StudyTerms, is_study, parent_of
 
@@ -213,7 +213,7 @@ def _without_settled_seed(state: RunState, proposal: Proposal, evidence: Evidenc
 
 def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
     """Start the run that journals a study, with the baseline's results. The checks of its opening hold."""
-    state, done, known = step.state, dict[str, Kept](), dict[str, Outcome]()
+    state, done, known = step.state, dict[str, ValueRef](), dict[str, Outcome]()
     version = state.versions[terms.version - 1]
     for name, basis in terms.basis.items():
         rec = state.nodes[name]

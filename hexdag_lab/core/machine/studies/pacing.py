@@ -15,7 +15,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldRule
 from hexdag_lab.core.runs.experiment import BASELINE, CONTROL, STOPPED, ExperimentRecord
 from hexdag_lab.core.runs.run import Failure, NodeState
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import StudyTerms
 
 from .state import StudyState
@@ -66,7 +66,7 @@ def reference_of(study: StudyState, experiment: ExperimentRecord, fit: str) -> E
     return original if has_slow_folds(study.terms, original.seconds) else None
 
 
-def first_fold_rule(experiment: ExperimentRecord, fit: str, predictions: Kept | None) -> FirstFoldRule:
+def first_fold_rule(experiment: ExperimentRecord, fit: str, predictions: ValueRef | None) -> FirstFoldRule:
     """Return the rule for a fit, given the predictions of its reference."""
     if fit:
         return FirstFoldRule("repeat", predictions)

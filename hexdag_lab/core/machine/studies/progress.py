@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.dag import Dag, Entry
 from hexdag_lab.core.dag.keys import KeyedInput, action_key, spec_key
@@ -24,7 +24,7 @@ from hexdag_lab.core.runs.inputs import taken
 from hexdag_lab.core.runs.model_calls import CallSettings
 from hexdag_lab.core.runs.run import Failure, NodeRecord, NodeState
 from hexdag_lab.core.runs.sandbox import Confined, Denial, Measure, ScoreComparison
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import needed_memory
 
 from .evolve_studies import study_of
@@ -72,7 +72,7 @@ class Progress(NamedTuple):
         return sum((evaluation.seconds for evaluation in self.evaluations), 0.0)
 
     @property
-    def outputs(self) -> tuple[tuple[str, Kept], ...]:
+    def outputs(self) -> tuple[tuple[str, ValueRef], ...]:
         """What each node has printed and displayed."""
         return tuple((done.node, done.output) for done in self.evaluations if done.output is not None)
 
@@ -82,7 +82,7 @@ class Progress(NamedTuple):
         return [denial for evaluation in self.evaluations for denial in evaluation.denied]
 
 
-def key_of(entry: Entry, results: Mapping[str, str], inputs: Mapping[str, Kept], role: str = "") -> str:
+def key_of(entry: Entry, results: Mapping[str, str], inputs: Mapping[str, ValueRef], role: str = "") -> str:
     """Return the key of a node's evaluation, from the digests of the results of its upstreams that have one."""
     parts = [KeyedInput(wire.param or "", wire.up, results[wire.up]) for wire in entry.wires if wire.up in results]
     parts += [KeyedInput(name, "", inputs[name].sha256) for name in taken(entry, inputs)]
@@ -167,7 +167,7 @@ def _shape(measure: Measure) -> str:
     return "one number" if measure.count is None else counted(measure.count, "value")
 
 
-def parents_values(state: RunState, experiment: ExperimentRecord) -> Kept | None:
+def parents_values(state: RunState, experiment: ExperimentRecord) -> ValueRef | None:
     """Return the values of the objective against which an experiment's gain is measured, if they are known."""
     study = study_of(state)
     if not experiment.parent or study.ended:
@@ -210,8 +210,8 @@ def _begin(step: Step, experiment: ExperimentRecord, node: str, key: str) -> int
 def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, name: str, fence: int) -> Task:
     """Return the task that evaluates a node."""
     terms = study_of(state).terms
-    nodes = Overlay({**found.records, name: NodeRecord(fence=fence)})
-    task = task_of(state._replace(dag=found.dag, nodes=nodes, ranks=Overlay({name: 0})), name)
+    nodes = LayeredMap({**found.records, name: NodeRecord(fence=fence)})
+    task = task_of(state._replace(dag=found.dag, nodes=nodes, ranks=LayeredMap({name: 0})), name)
     if terms.plan is not None:
         task = task._replace(memory=needed_memory(terms.plan.first_run.memory))
     spent = sum(done.seconds for up, done in found.done.items() if up in found.dag.above(name))

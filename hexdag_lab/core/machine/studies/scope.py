@@ -10,7 +10,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
 from hexdag_lab.core.dag.dag import Dag, unbound_params
 from hexdag_lab.core.runs.inputs import taken
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.studies.terms import StudyTerms
 
 from .withheld import Withheld
@@ -69,14 +69,16 @@ def _flaws(dag: Dag, objective: str, may_change: Collection[str], holdout: str) 
             yield f"a study may not {verb} {name}, which has effects=True", "move its side effects to a downstream node"
 
 
-def overstep(terms: StudyTerms, base: Dag, inputs: Mapping[str, Kept], change: Changeset, look: str) -> Refused | None:
+def overstep(
+    terms: StudyTerms, base: Dag, inputs: Mapping[str, ValueRef], change: Changeset, look: str
+) -> Refused | None:
     """Return why a change of the baseline is not allowed; None if it is. `look`: a new node that only shows data."""
     found = next(_oversteps(terms, base, inputs, change, look), None)
     return None if found is None else NotAllowed(found[1], rule=found[0], fix=found[2])
 
 
 def _oversteps(
-    terms: StudyTerms, base: Dag, inputs: Mapping[str, Kept], change: Changeset, look: str
+    terms: StudyTerms, base: Dag, inputs: Mapping[str, ValueRef], change: Changeset, look: str
 ) -> Iterator[tuple[str, str, str]]:
     dag, own = base.apply(change), {*terms.may_change, *change.added}
     only = f"change only {listed(terms.may_change)}, or add nodes that feed into them"

@@ -6,7 +6,7 @@ from math import inf
 from typing import NamedTuple
 
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.core.dag.regions import tidying_in
 from hexdag_lab.core.evidence.study_note import StudyNote
@@ -61,12 +61,12 @@ class StudyState(NamedTuple):
     opening: str
     opener: str
     opened_at: float
-    experiments: Overlay[ExperimentRecord]
+    experiments: LayeredMap[ExperimentRecord]
     tried: int = 0
     looks: int = 0
     best: str = BASELINE
     queue: tuple[str, ...] = ()
-    evaluations: Overlay[Evaluation] = Overlay({})
+    evaluations: LayeredMap[Evaluation] = LayeredMap({})
     running: FrozenDict[str] = FrozenDict()
     payers: FrozenDict[str] = FrozenDict()
     ended: str = ""
@@ -83,7 +83,7 @@ class StudyState(NamedTuple):
     ended_at: float | None = None
     paused: FrozenDict[str] = FrozenDict()
     paused_at: float = 0.0
-    graphs: Overlay[str] = Overlay({})
+    graphs: LayeredMap[str] = LayeredMap({})
     repeated: int = 0
     streaks: FrozenDict[int] = FrozenDict()
     excluded: frozenset[str] = frozenset()

@@ -7,7 +7,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
 
-from hexdag_lab.core.dag.code.display.hidden import Hidden, withheld
+from hexdag_lab.core.dag.code.display.hidden import HiddenCode, withheld
 from hexdag_lab.core.dag.code.proposed_text.reach import NameGraph
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName
 from hexdag_lab.core.dag.code.source.literals import literal
@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import part_of
 from hexdag_lab.core.dag.structure.levels import reached
 from hexdag_lab.core.runs.inputs import taken
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 
 _COMMON = frozenset({"", "None", "True", "False", "0", "1", "{}", "[]", "()"})  #: values that tell nothing
 
@@ -58,7 +58,7 @@ class Withheld:
         objective: str,
         holdout: str,
         offered: Mapping[GlobalName, Definition] = MappingProxyType({}),
-        inputs: Mapping[str, Kept] = MappingProxyType({}),
+        inputs: Mapping[str, ValueRef] = MappingProxyType({}),
     ) -> None:
         own, scored = holdout_only(dag, objective, holdout), dag.above(objective) | {objective}
         specs = sorted(dag.nodes.values(), key=lambda spec: spec.name not in own)  # of equal names, the last counts
@@ -69,7 +69,7 @@ class Withheld:
             place for place, part in offered.items() if part.kind in ("withheld", "module")
         }  # as the terms keep them
         self._reach = NameGraph(self._known | {place: used[place] for place in cut & used.keys()})
-        self.hidden = Hidden(own, self._reach.with_users(dict(self._of_holdout(own)), exempt=self._used_by(scored)))
+        self.hidden = HiddenCode(own, self._reach.with_users(dict(self._of_holdout(own)), exempt=self._used_by(scored)))
 
         labels = label_nodes(dag, may_change, *filter(None, (objective, holdout)))
         self._why = {name: f"the node {name}, which gives the labels that are scored" for name in sorted(labels - own)}

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from hexdag_lab.core.base.secrets import is_secret_name, masked_settings
 from hexdag_lab.core.dag.code.secrets import masked_code
-from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.worker.files.stamps import Disk
 
 MAX_SETTINGS_BYTES = 64_000
@@ -74,7 +74,7 @@ UNKNOWN = FileSettings(is_known=False)
 
 def digest_of_file(path: Path) -> str:
     """Return the digest that the stamp of a file has now; "" if there is no such file."""
-    return Disk(Site()).stamp(str(path), "file", name=path.name).digest
+    return Disk(LabLocation()).stamp(str(path), "file", name=path.name).digest
 
 
 def settings_of_release_05(sources: Files, home: Path) -> FileSettings:

@@ -9,7 +9,7 @@ from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.word_diff import Stretch, compare_words
+from hexdag_lab.core.base.word_diff import LineSegment, compare_words
 from hexdag_lab.core.base.wording import listed, shortened
 from hexdag_lab.core.dag.code.syntax import attribute_chain
 
@@ -71,7 +71,7 @@ def _edits_of_prose(old: str, new: str) -> Iterator[str]:
         yield f"Add {added}" if added else f"Remove {removed}"
 
 
-def _changed_words(stretches: Sequence[Stretch]) -> str:
+def _changed_words(stretches: Sequence[LineSegment]) -> str:
     phrases = [" ".join(text.split()) for text, is_changed in stretches if is_changed and text]
     words = " … ".join(filter(None, (phrase.strip(" ,:;") for phrase in phrases)))
     return words and f"“{words}”"

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.evidence.finding import Finding, Option, caution, is_only_for_study, not_run, remark
-from hexdag_lab.core.runs.files import Files, Site, Stamp
+from hexdag_lab.core.runs.files import Files, LabLocation, Stamp
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.judge.plain_files.prompts.answer_table import AnswerTable
@@ -473,7 +473,7 @@ def _stamp(reads: Iterable[FileRead], directory: str, began: int, *, is_copied: 
     for path, kind in reads:
         file = status(path) if kind == "file" and is_copied else None
         has_changed[path, kind] = file is not None and began <= file.st_mtime_ns <= time.time_ns()
-    return Files(stamps_of(has_changed, directory, Disk(Site())), directory, socket.gethostname())
+    return Files(stamps_of(has_changed, directory, Disk(LabLocation())), directory, socket.gethostname())
 
 
 def _receive(process: CellProcess, title: str, report: Reporter | None, on_cell: CellReporter | None = None) -> Any:

@@ -19,7 +19,7 @@ from hexdag_lab.judge.plain_files.facts.variant import Variant
 from hexdag_lab.judge.plain_files.prompts.asking import MissingRequest
 from hexdag_lab.judge.plain_files.prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
 from hexdag_lab.judge.plain_files.prompts.reading import read_pass
-from hexdag_lab.judge.plain_files.prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
+from hexdag_lab.judge.plain_files.prompts.recorders import AnsweredHandle, AnswerQueue, ReplayRecorder
 from hexdag_lab.judge.plain_files.prompts.row_files import find_row_files
 from hexdag_lab.judge.plain_files.prompts.scored_pass import ScoredPass, ScoreName
 from hexdag_lab.judge.plain_files.prompts.sites import CodeSites, CodeStatement
@@ -33,7 +33,7 @@ from hexdag_lab.judge.plain_files.running.replay.replay import prepare_process
 from hexdag_lab.judge.plain_files.running.tracing.own_modules import module_finder
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.broker.client import BrokerClient
-from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse, Recorder, recording
+from hexdag_lab.model_calls.recorder import CallHandle, MadeResponse, Recorder, recording
 from hexdag_lab.model_calls.request import ModelRequest
 
 from .later_process import VariantRun
@@ -117,7 +117,7 @@ def replay_version(send: Sender, isolation: Isolation, recorded: RecordedRun, va
         tracer.note_call(call)
         return call
 
-    def stand_in(request: ModelRequest) -> CallTicket:
+    def stand_in(request: ModelRequest) -> CallHandle:
         missing.append(MissingRequest(request.url, dict(request.headers), request.content))
         return _stand_in_for(request, job.answers)
 
@@ -149,7 +149,7 @@ def _replay(
         TracedRun(recorded, variant, root, tracer).run_with(recorder, isolation)
 
 
-def _stand_in_for(request: ModelRequest, answers: RecordedAnswers) -> CallTicket:
+def _stand_in_for(request: ModelRequest, answers: RecordedAnswers) -> CallHandle:
     """Any answer of the same kind lets the code go on to its other requests, so that they can be priced."""
     is_stream = bool(request.body.get("stream"))
     for call, *_ in answers.values():
@@ -158,8 +158,8 @@ def _stand_in_for(request: ModelRequest, answers: RecordedAnswers) -> CallTicket
             and call.texts.path == request.path
             and is_stream == ("stream" in call.texts.content_type)
         ):
-            return AnsweredTicket.replaying(call)
-    return AnsweredTicket(MadeResponse.refusal(request, 400, "it has no recorded answer yet"))
+            return AnsweredHandle.replaying(call)
+    return AnsweredHandle(MadeResponse.refusal(request, 400, "it has no recorded answer yet"))
 
 
 def ask_for_version(

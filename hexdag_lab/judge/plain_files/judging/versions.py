@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from hexdag_lab.core.evidence.finding import Finding, remark
 from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
-from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.judge.file_changes.histories import history_lab, open_history, store_of_history
@@ -175,7 +175,7 @@ class VersionJudge:
             return None
         if not is_same_version(version.code, self._code):  # the user has edited below the cell that asks
             return None
-        if Disk(Site(socket.gethostname())).change(result.sources) != "":
+        if Disk(LabLocation(socket.gethostname())).change(result.sources) != "":
             return None
         base = self._base_of(result.comparison)
         base = base and base.after_run(self._code, result.sources)

@@ -21,12 +21,12 @@ from hexdag_lab.model_calls.formats.format import TokenUsage
 from hexdag_lab.model_calls.listener import CallListener, HeardCall
 from hexdag_lab.model_calls.prices import price_at, price_of
 from hexdag_lab.model_calls.receipts import route_of
-from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse
+from hexdag_lab.model_calls.recorder import CallHandle, MadeResponse
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.texts import CallTexts
 
 from .calls import RecordedCall, cost_of
-from .recorders import AnsweredTicket
+from .recorders import AnsweredHandle
 
 #: The default limit is one pass of the file. The base's prompt and answers are never exactly as long.
 MARGIN = 1.25
@@ -139,11 +139,11 @@ class _LimitedCalls(CallListener):
     def flush(self) -> None:
         pass
 
-    def begin(self, request: ModelRequest) -> CallTicket | None:
+    def begin(self, request: ModelRequest) -> CallHandle | None:
         if self._allowance.reserve(request):
             return super().begin(request)
         self.refusal = "its answers have cost more than expected, and have reached the limit"
-        return AnsweredTicket(MadeResponse.refusal(request, PAYMENT_REQUIRED, self.refusal))
+        return AnsweredHandle(MadeResponse.refusal(request, PAYMENT_REQUIRED, self.refusal))
 
     def note(self, heard: HeardCall) -> None:
         self._allowance.settle(heard)

@@ -15,7 +15,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.evidence.row_changes import CostOfPass
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.runs.model_calls import DEFAULT_MODELS, CallReceipt, CallSource, CallText, Models
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.formats.format import TokenUsage
 from hexdag_lab.model_calls.listener import HeardCall
 from hexdag_lab.model_calls.prices import price_at
@@ -165,7 +165,7 @@ def list_calls(calls: Sequence[RecordedCall], models: Models) -> CallList:
     entries = []
     for number, call in enumerate(calls):
         texts = encode_batch([call.texts])
-        text = CallText(Kept("json", len(texts), "", texts)) if models.text else None
+        text = CallText(ValueRef("json", len(texts), "", texts)) if models.text else None
         receipt = replace(call.receipt_at(models), id=str(number), text=text)
         entries.append(CallEntry(number, call.at, 1, CallSource(), receipt))
     return CallList(lambda: entries, lambda batch: json.loads(batch.inline or b""))

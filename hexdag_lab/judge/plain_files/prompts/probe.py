@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterator
 from typing import NamedTuple
 
-from hexdag_lab.model_calls.recorder import CallTicket, MadeResponse, Recorder
+from hexdag_lab.model_calls.recorder import CallHandle, MadeResponse, Recorder
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.texts import CallTexts
 
@@ -14,7 +14,7 @@ from .alignment import AlignedScore, find_predictions
 from .calls import RecordedCall, by_digest
 from .grader import find_reached
 from .labels import LabelFalsifier, LabelField, choose_label_sources, tell_each_other
-from .recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
+from .recorders import AnsweredHandle, AnswerQueue, ReplayRecorder
 from .row_map import RowMap
 from .sites import CodePosition, CodeStatement
 from .tracer import RunPoint, ValueTracer, present_stack
@@ -239,15 +239,15 @@ class _ProbeRun:
             return call
         return self._rarest[self._rows.tracer.calls[number].stack]
 
-    def _answer_changed(self, request: ModelRequest) -> CallTicket:
+    def _answer_changed(self, request: ModelRequest) -> CallHandle:
         prompt = "\n".join(message["content"] for message in CallTexts.of(request, None).messages())
         self._new_prompts.append(prompt)
         call = self._rarest.get(present_stack())
         if self._keeps_answers:
             call = self._call_for_same_rows(prompt) or call
         if call is None:
-            return AnsweredTicket(MadeResponse.refusal(request, 400, "a probe has no recorded answer for it"))
-        return AnsweredTicket.replaying(call)
+            return AnsweredHandle(MadeResponse.refusal(request, 400, "a probe has no recorded answer for it"))
+        return AnsweredHandle.replaying(call)
 
     def _call_for_same_rows(self, prompt: str) -> RecordedCall | None:
         """Return the next call from this place whose request had the same inputs."""

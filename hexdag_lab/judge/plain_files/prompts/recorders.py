@@ -10,7 +10,7 @@ from concurrent.futures import Future
 from pathlib import Path
 
 from hexdag_lab.model_calls.listener import CallListener, HeardCall
-from hexdag_lab.model_calls.recorder import CallEnd, CallTicket, MadeResponse, done_future
+from hexdag_lab.model_calls.recorder import CallEnd, CallHandle, MadeResponse, done_future
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import ResponseReader
 from hexdag_lab.model_calls.texts import CallTexts
@@ -38,14 +38,14 @@ def spool_in(folder: Path) -> Path:
     return folder / "hexdag-lab-calls"
 
 
-class AnsweredTicket:
+class AnsweredHandle:
     """A call whose fate is known at once. Without a response it is sent, and nobody learns its end."""
 
     def __init__(self, response: MadeResponse | None) -> None:
         self.decision = done_future(response)
 
     @classmethod
-    def replaying(cls, call: RecordedCall) -> AnsweredTicket:
+    def replaying(cls, call: RecordedCall) -> AnsweredHandle:
         """A lost connection is lost again on the sandbox's closed network, so the client raises its own error."""
         return cls(call.response() if call.texts.status else None)
 
@@ -106,13 +106,13 @@ class FirstRunRecorder(CallListener):
         self._queue = AnswerQueue(answers)
         self._spool = spool.open("ab", buffering=0)
 
-    def begin(self, request: ModelRequest) -> CallTicket | None:
+    def begin(self, request: ModelRequest) -> CallHandle | None:
         call = self._queue.take(request)
         if call is None:
             return super().begin(request)
         self.recorded.append(call.as_replayed())
         self._spool.write(encode_calls([call]))
-        return AnsweredTicket.replaying(call)
+        return AnsweredHandle.replaying(call)
 
     def note(self, heard: HeardCall) -> None:
         call = RecordedCall.of(heard)
@@ -126,7 +126,7 @@ class ReplayRecorder(CallListener):
     def __init__(
         self,
         queue: AnswerQueue,
-        on_missing: Callable[[ModelRequest], CallTicket | None],
+        on_missing: Callable[[ModelRequest], CallHandle | None],
         on_replay: Callable[[RecordedCall], RecordedCall] = lambda call: call,
     ) -> None:
         super().__init__()
@@ -134,8 +134,11 @@ class ReplayRecorder(CallListener):
         self._on_missing = on_missing
         self._on_replay = on_replay
 
-    def begin(self, request: ModelRequest) -> CallTicket | None:
+    def begin(self, request: ModelRequest) -> CallHandle | None:
         call = self._queue.take(request)
         if call is None:
             return self._on_missing(request)
-        return AnsweredTicket.replaying(self._on_replay(call))
+        return AnsweredHandle.replaying(self._on_replay(call))
+
+
+AnsweredTicket = AnsweredHandle  # its name until 0.8

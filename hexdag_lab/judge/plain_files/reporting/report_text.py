@@ -8,7 +8,7 @@ from math import isfinite
 from typing import NamedTuple
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.word_diff import Stretch, excerpt, marked_lines
+from hexdag_lab.core.base.word_diff import LineSegment, excerpt, marked_lines
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.evidence.cost_text import cost_line, price_advice, spell_models
 from hexdag_lab.core.evidence.digits import rounded_as_printed
@@ -341,7 +341,7 @@ def _spell_question(cost: CostOfPass, label: str) -> str:
     return safe_line(f"It asks {models} for `{label}`" if label else f"It asks {models}")
 
 
-def _with_marks(stretches: Sequence[Stretch], form: str) -> str:
+def _with_marks(stretches: Sequence[LineSegment], form: str) -> str:
     return "".join(form.format(text) if is_changed and text else text for text, is_changed in stretches)
 
 

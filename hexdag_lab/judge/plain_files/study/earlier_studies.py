@@ -16,7 +16,7 @@ from hexdag_lab.core.dag.code.syntax import lines_of
 from hexdag_lab.core.dag.regions import changed_regions, edited_regions, region_name
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ProposalState
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.judge.plain_files.rows.units import names_metric
 from hexdag_lab.judge.plain_files.source.request import FileRequest
 from hexdag_lab.judge.plain_files.source.run_all import options_digest
@@ -68,7 +68,7 @@ def _may_be_of_file(row: RunRow, path: str) -> bool:
     return re.fullmatch(rf"{re.escape(name)}(-\d+)?", row.id) is not None
 
 
-def _is_of_file(state: RunState, path: Path, site: Site) -> bool:
+def _is_of_file(state: RunState, path: Path, site: LabLocation) -> bool:
     plan = plan_of(state)
     if plan is None:
         return False

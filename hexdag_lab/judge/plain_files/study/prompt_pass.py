@@ -31,7 +31,7 @@ from hexdag_lab.judge.plain_files.facts.variant import Variant
 from hexdag_lab.judge.plain_files.judging.prompt_process import MIN_ROW_LIMIT, ROWS_FOR_EACH_CALL, TracedRun
 from hexdag_lab.judge.plain_files.prompts.calls import RecordedCall, by_digest
 from hexdag_lab.judge.plain_files.prompts.reading import read_pass
-from hexdag_lab.judge.plain_files.prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
+from hexdag_lab.judge.plain_files.prompts.recorders import AnsweredHandle, AnswerQueue, ReplayRecorder
 from hexdag_lab.judge.plain_files.prompts.row_map import RowMap
 from hexdag_lab.judge.plain_files.prompts.scored_pass import AnsweredRow, ScoredPass
 from hexdag_lab.judge.plain_files.prompts.sites import CodeSites
@@ -44,7 +44,7 @@ from hexdag_lab.judge.plain_files.running.replay.replay import prepare_process
 from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.broker.server import WITHHELD_KEY
 from hexdag_lab.model_calls.listener import HeardCall
-from hexdag_lab.model_calls.recorder import CallEnd, CallTicket, MadeResponse, Recorder, current_recorder, done_future
+from hexdag_lab.model_calls.recorder import CallEnd, CallHandle, MadeResponse, Recorder, current_recorder, done_future
 from hexdag_lab.model_calls.request import ModelRequest
 from hexdag_lab.model_calls.response import ResponseReader, read_response
 
@@ -146,9 +146,9 @@ class HalfPass:
         """Return the requests that the file makes, with their keys. None is sent."""
         seen: list[ModelRequest] = []
 
-        def stand_in(request: ModelRequest) -> CallTicket:
+        def stand_in(request: ModelRequest) -> CallHandle:
             seen.append(request)
-            return _ticket_for(request, queue.take(request) or self._stand_ins.call_for(request))
+            return _handle_for(request, queue.take(request) or self._stand_ins.call_for(request))
 
         queue = self._queue(())
         self._run(ValueTracer(CodeSites(), 0), ReplayRecorder(AnswerQueue({}), stand_in))
@@ -164,12 +164,12 @@ class HalfPass:
         tracer = ValueTracer(CodeSites(), self._max_rows)
         stand_ins: dict[int, RecordedCall] = {}
 
-        def stand_in(request: ModelRequest) -> CallTicket:
+        def stand_in(request: ModelRequest) -> CallHandle:
             call = self._stand_ins.call_for(request)
             if call is not None:
                 stand_ins[id(call)] = call
                 tracer.note_call(call)
-            return _ticket_for(request, call)
+            return _handle_for(request, call)
 
         return self._run(tracer, ReplayRecorder(self._queue(()), stand_in, _noting(tracer))), stand_ins
 
@@ -179,23 +179,23 @@ class HalfPass:
         """The queue has both halves, or a row could take the stand-in of another that has the same words."""
         queue = self._queue(stand_ins)
         tracer = ValueTracer(CodeSites(), self._max_rows)
-        tickets: dict[int, _KeptTicket] = {}
+        handles: dict[int, _RecordingHandle] = {}
 
-        def decide(request: ModelRequest) -> CallTicket | None:
+        def decide(request: ModelRequest) -> CallHandle | None:
             call = queue.take(request)
             if call is not None and id(call) not in to_send:
-                return AnsweredTicket.replaying(_noting(tracer)(call))
-            ticket = None if self._broker is None else self._broker.begin(request)
-            if ticket is None:
-                return _ticket_for(request, None)
+                return AnsweredHandle.replaying(_noting(tracer)(call))
+            handle = None if self._broker is None else self._broker.begin(request)
+            if handle is None:
+                return _handle_for(request, None)
             _needs_pause.set(True)
-            kept = _KeptTicket(request, ticket)
-            tickets[id(kept.unanswered)] = kept
+            kept = _RecordingHandle(request, handle)
+            handles[id(kept.unanswered)] = kept
             tracer.note_call(kept.unanswered)  # now, while the user's code is waiting for it
             return kept
 
         ended = self._run(tracer, ReplayRecorder(AnswerQueue({}), decide))
-        sent = {key: ticket.call() for key, ticket in tickets.items()}
+        sent = {key: handle.call() for key, handle in handles.items()}
         tracer.calls[:] = [seen._replace(call=sent.get(id(seen.call), seen.call)) for seen in tracer.calls]
         _needs_pause.set(False)
         return ended, list(sent.values())
@@ -237,10 +237,10 @@ def _noting(tracer: ValueTracer) -> Callable[[RecordedCall], RecordedCall]:
     return note
 
 
-def _ticket_for(request: ModelRequest, call: RecordedCall | None) -> CallTicket:
+def _handle_for(request: ModelRequest, call: RecordedCall | None) -> CallHandle:
     if call is None:
-        return AnsweredTicket(MadeResponse.refusal(request, BAD_REQUEST, "it has no recorded answer"))
-    return AnsweredTicket.replaying(call)
+        return AnsweredHandle(MadeResponse.refusal(request, BAD_REQUEST, "it has no recorded answer"))
+    return AnsweredHandle.replaying(call)
 
 
 def _describe_failure(run: TracedRun) -> str:
@@ -276,16 +276,16 @@ def _skip_needless_sleeps() -> None:
     vars(asyncio)["sleep"] = lambda delay, result=None: sleep_async(delay if _needs_pause.get() else 0, result)
 
 
-class _KeptTicket:
+class _RecordingHandle:
     """A call in the hands of the broker, whose response is kept as it passes.
 
     Attributes:
         unanswered: Stands for the call until it has ended.
     """
 
-    def __init__(self, request: ModelRequest, ticket: CallTicket) -> None:
+    def __init__(self, request: ModelRequest, handle: CallHandle) -> None:
         self._request = request
-        self._ticket = ticket
+        self._handle = handle
         self._began = time.monotonic()
         self._seconds = 0.0
         self._made: MadeResponse | None = None
@@ -293,7 +293,7 @@ class _KeptTicket:
         self._end = CallEnd(None, "lost")
         self.unanswered = self.call()
         self.decision: Future[MadeResponse | None] = Future()
-        ticket.decision.add_done_callback(self._decide)
+        handle.decision.add_done_callback(self._decide)
 
     def _decide(self, decided: Future[MadeResponse | None]) -> None:
         if (error := decided.exception()) is not None:
@@ -310,13 +310,13 @@ class _KeptTicket:
         return done_future(chunk)
 
     def show(self, response: ResponseReader) -> None:
-        self._ticket.show(response)
+        self._handle.show(response)
 
     def end(self, end: CallEnd | None) -> Future[Any]:
         if end is not None:  # without a sandbox, the user's own client has sent it
             self._end = end
             self._seconds = time.monotonic() - self._began
-        return self._ticket.end(end)
+        return self._handle.end(end)
 
     def call(self) -> RecordedCall:
         """Return the call as far as it has come."""

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.wording import first_few
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker, WorkerState, has_memory
 from hexdag_lab.worker.dask.lab_worker import ABOUT
 from hexdag_lab.worker.results.recent import SMALLEST
@@ -221,25 +221,25 @@ class Holders:
     def __init__(self) -> None:
         self._workers: dict[str, str] = {}  # by the hash of the result, the latest last
 
-    def note(self, kept: Kept, worker: str) -> None:
+    def note(self, ref: ValueRef, worker: str) -> None:
         """Remember that a worker has made or read a result."""
-        if worker and kept.blobs and kept.size >= SMALLEST:
-            self._workers.pop(kept.sha256, None)
-            self._workers[kept.sha256] = worker
+        if worker and ref.blobs and ref.size >= SMALLEST:
+            self._workers.pop(ref.sha256, None)
+            self._workers[ref.sha256] = worker
             if len(self._workers) > MOST_HELD:
                 del self._workers[next(iter(self._workers))]
 
     @staticmethod
-    def largest_input(task: Task) -> Kept | None:
+    def largest_input(task: Task) -> ValueRef | None:
         """Return the input that decides where a task should run; None if it can be left to Dask."""
         if task.confined is not None or any(wanted.from_pool for wanted in task.inputs):
             return None
         stored = [wanted.kept for wanted in task.inputs if wanted.param and wanted.kept and wanted.kept.blobs]
         return max((kept for kept in stored if kept.size >= SMALLEST), key=lambda kept: kept.size, default=None)
 
-    def choose(self, kept: Kept, idle: Sequence[str]) -> str:
+    def choose(self, ref: ValueRef, idle: Sequence[str]) -> str:
         """Return the idle worker that has a result, or else the one that is to read it; empty if none is idle."""
-        known = self._workers.get(kept.sha256, "")
+        known = self._workers.get(ref.sha256, "")
         worker = known if known in idle else next(iter(idle), "")
-        self.note(kept, worker)
+        self.note(ref, worker)
         return worker

@@ -41,7 +41,7 @@ from hexdag_lab.core.machine.messages import (
 from hexdag_lab.core.runs.attempt import AttemptId, Input, Task
 from hexdag_lab.core.runs.region import LABEL, Region
 from hexdag_lab.core.runs.surroundings import Surroundings
-from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
 from hexdag_lab.ports import (
     NOT_CONFINING,
@@ -83,7 +83,7 @@ class Federation:
         self._blobs: Blobs | None = None
         self._place: dict[AttemptId, str] = {}  # -> the region of an attempt or its result
         self._load = Load()
-        self._kept: dict[AttemptId, Kept] = {}  # stored results that the controller may not know yet
+        self._kept: dict[AttemptId, ValueRef] = {}  # stored results that the controller may not know yet
         self._held: dict[AttemptId, _HeldAttempt] = {}
         self._trying = False
         self._bringing: dict[AttemptId, asyncio.Task[None]] = {}
@@ -338,7 +338,7 @@ class Federation:
         value = await member.pool.value(run, node, fence)
         return ResultKept(time.time(), node, fence, await asyncio.to_thread(self._as_blob, value))
 
-    def _as_blob(self, value: Any) -> Kept:
+    def _as_blob(self, value: Any) -> ValueRef:
         return values.encode(value) if self._blobs is None else stored.keep(value, self._blobs.put)
 
     # -- messages of regions
@@ -366,7 +366,7 @@ class Federation:
             case Succeeded() | ResultKept() | Failed() | Skipped() | Lost() | Unbegun() | Suspended():
                 self._ended(member, (run, message.node, message.fence), getattr(message, "result", None))
 
-    def _ended(self, member: RegionPool, attempt: AttemptId, result: Kept | None) -> None:
+    def _ended(self, member: RegionPool, attempt: AttemptId, result: ValueRef | None) -> None:
         """An attempt has ended, with or without a result."""
         self._load.ended(attempt)
         if self._place.get(attempt) == member.name:
@@ -377,7 +377,7 @@ class Federation:
                 self._give(attempt, result)
             self._try_held()
 
-    def _give(self, attempt: AttemptId, result: Kept) -> None:
+    def _give(self, attempt: AttemptId, result: ValueRef) -> None:
         """Add a result to all held attempts that need it, because its region may delete it before they can start."""
         for key, held in self._held.items():
             task = held.task

@@ -11,7 +11,7 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.machine.explain import dry_runs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
-from hexdag_lab.core.runs.value import DATA_CODECS, Kept
+from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.formats.format import ModelAnswer
 from hexdag_lab.runtime.publish.call_list import ModelCall
 from hexdag_lab.runtime.publish.case_passes import was_stage
@@ -141,7 +141,7 @@ class ConversationReader:
     def _has_value(self, view: RunView, step: RecordedStep) -> bool:
         """Read the result of a tool, unless it is a pickle, which would run code."""
         entry = self.state.steps.entries.get(step.id)
-        kept: Kept | None = entry.outcome.value if entry and entry.outcome else None
+        kept: ValueRef | None = entry.outcome.value if entry and entry.outcome else None
         if kept is None or step.why_no_text or step.state != "done":
             return False
         if step.id not in self.values and kept.codec in DATA_CODECS and kept.size <= MAX_RESULT:

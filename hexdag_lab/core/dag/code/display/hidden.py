@@ -1,4 +1,4 @@
-"""`Hidden`: the nodes and definitions whose code and values a study keeps from a reader until it has ended.
+"""`HiddenCode`: the nodes and definitions whose code and values a study keeps from a reader until it has ended.
 
 A `Definition` is the text of one helper, constant or import of a node. Its "place" is its module and its name.
 """
@@ -21,7 +21,7 @@ from hexdag_lab.core.dag.node import NodeSpec
 HIDDEN = "hidden until the study has ended"
 
 
-class Hidden(NamedTuple):
+class HiddenCode(NamedTuple):
     """What a study hides of the owner's code.
 
     Attributes:
@@ -32,8 +32,8 @@ class Hidden(NamedTuple):
     nodes: frozenset[str] = frozenset()
     names: Mapping[GlobalName, str] = MappingProxyType({})
 
-    def union(self, other: Hidden) -> Hidden:
-        return Hidden(self.nodes | other.nodes, {**self.names, **other.names})
+    def union(self, other: HiddenCode) -> HiddenCode:
+        return HiddenCode(self.nodes | other.nodes, {**self.names, **other.names})
 
     def covers(self, spec: NodeSpec) -> bool:
         """Return whether a node is hidden, or has a hidden definition in its code."""
@@ -65,7 +65,7 @@ class Hidden(NamedTuple):
         return replace(change, nodes=FrozenDict(nodes), target=None) if self.nodes else change
 
 
-NOTHING_HIDDEN = Hidden()
+NOTHING_HIDDEN = HiddenCode()
 
 
 def withheld(place: GlobalName, why: str) -> Definition:
@@ -76,3 +76,6 @@ def withheld(place: GlobalName, why: str) -> Definition:
 
 def _without_values(spec: NodeSpec) -> NodeSpec:
     return spec.but(params={**spec.params, **dict.fromkeys(own_params(spec), "hidden")})
+
+
+Hidden = HiddenCode  # its name until 0.8

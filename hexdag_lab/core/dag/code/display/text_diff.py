@@ -37,7 +37,7 @@ from hexdag_lab.core.dag.wiring import MANY, Wire
 
 from .changed_values import changed_values, is_in_edit, is_named, unexplained_names, value_lines
 from .exported_clients import is_client, runnable_text
-from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from .hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
 from .unmoved import in_new_order
 
 FunctionText = Callable[[NodeSpec], str]
@@ -107,7 +107,7 @@ class Differ:
         earlier: FunctionText | None = None,
         *,
         by_owner: bool = True,
-        hidden: Hidden = NOTHING_HIDDEN,
+        hidden: HiddenCode = NOTHING_HIDDEN,
         prompts: Prompts = (),
         names_known: bool = False,
     ) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from hashlib import sha256
 from pathlib import Path
 
-from hexdag_lab.core.runs.files import Files, Site, Stamp
+from hexdag_lab.core.runs.files import Files, LabLocation, Stamp
 from hexdag_lab.judge.file_changes.history.code import statement_keys
 from hexdag_lab.judge.file_changes.history.settings import FileSettings, name_of, text_of
 from hexdag_lab.judge.plain_files.judging.first_stage import CheckedFile
@@ -63,7 +63,7 @@ class KeptResults:
             return None
         host = socket.gethostname()
         # Relative paths count from where the file is now, so a moved project keeps its results.
-        return scored if Disk(Site(host)).change(Files(stamps, self._request.directory, host)) == "" else None
+        return scored if Disk(LabLocation(host)).change(Files(stamps, self._request.directory, host)) == "" else None
 
     def keep(self, code: BaseCode, metric: str, scored: ScoredRun) -> None:
         """Note a result, unless it depends on what cannot be watched, such as a server."""
@@ -73,7 +73,7 @@ class KeptResults:
         settings = self._settings_of(code)
         data = (path for path in scored.files if name_of(path, self._home) not in settings)
         opened: dict[FileRead, bool] = {(path, "file"): False for path in data}
-        for stamp in stamps_of(opened, self._request.directory, Disk(Site())):
+        for stamp in stamps_of(opened, self._request.directory, Disk(LabLocation())):
             stamps.setdefault(stamp.path, stamp)
         self.new[self._key(code, metric)] = scored._replace(files=()).to_bytes(tuple(stamps.values()))
 

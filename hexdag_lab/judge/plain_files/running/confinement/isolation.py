@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.runs.sandbox import Denial, Sandbox
 from hexdag_lab.worker.sandbox import landlock, libraries, private_folders
-from hexdag_lab.worker.sandbox.access import EditableFinder, Readable, absolute, path_rules
+from hexdag_lab.worker.sandbox.access import EditableFinder, ReadablePaths, absolute, path_rules
 from hexdag_lab.worker.sandbox.confine import confine
 from hexdag_lab.worker.sandbox.denials import Restrictions, requests_in
 from hexdag_lab.worker.sandbox.observer import RequestLog, RequestObserver
@@ -59,7 +59,7 @@ def isolate(sandbox: Sandbox | None, directory: str, code: str, can_confine: boo
         os.chdir(directory if Path(directory).is_dir() else scratch)
         restrict_writes([str(scratch)])
         return Isolation()
-    readable = Readable.of(sandbox.read, directory)
+    readable = ReadablePaths.of(sandbox.read, directory)
     home = str(Path.home())
     stand_in = StandInFolder(str(scratch / "root"), readable)
     stand_in.lay_out(directory, home, code.encode(errors="replace"))
@@ -95,7 +95,7 @@ def use_stand_in(root: str, sandbox: Sandbox, directory: str) -> None:
     private_files().use_stand_in(root, tuple(absolute(path, directory) for path in sandbox.read))
 
 
-def _confine(sandbox: Sandbox, readable: Readable, writable: tuple[str, ...]) -> tuple[str, ...]:
+def _confine(sandbox: Sandbox, readable: ReadablePaths, writable: tuple[str, ...]) -> tuple[str, ...]:
     """Return the folder of shared memory, if the process has one."""
     shared = private_folders.provide_shared_memory(sandbox, [*writable, *readable.allowed, *readable.installed])
     rules = (landlock.PathRule(path, landlock.WRITE) for path in (*writable, *shared))

@@ -13,7 +13,7 @@ from pathlib import Path
 from stat import S_ISREG
 from types import FunctionType
 
-from hexdag_lab.core.runs.files import Site
+from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.sandbox import MB
 from hexdag_lab.judge.plain_files.running.confinement.private_copy import PrivateCopy
 from hexdag_lab.judge.plain_files.running.execution.running import Names, compiled
@@ -65,7 +65,7 @@ class FileRecorder:
             began = time.time_ns()
             yield
         written = set(filter(self._is_user_file, watch.written | watch.scratch | watch.changed()))
-        reads = [read for read in watch.reads(Disk(Site())) if self._is_user_file(read[0])]
+        reads = [read for read in watch.reads(Disk(LabLocation())) if self._is_user_file(read[0])]
         # The watch leaves out what a statement reads and then replaces, as when it merges new rows into a table.
         reads += [read for read, before in watch.read.items() if read[0] in written and self._is_older(before)]
         opened = [path for path, kind in reads if kind in ("file", "database")]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.dag.cells import is_notebook
 from hexdag_lab.core.evidence.finding import Finding, caution, remark
-from hexdag_lab.core.runs.files import Files, Site
+from hexdag_lab.core.runs.files import Files, LabLocation
 from hexdag_lab.judge.file_changes.history.code import FileCode, changed_settings, has_same_statements, is_same_version
 from hexdag_lab.judge.file_changes.history.history import FileHistory
 from hexdag_lab.judge.file_changes.history.reading import read_code
@@ -97,7 +97,7 @@ class ChosenBase(NamedTuple):
         if check is None or check.sources is None:
             return False
         stamps = (stamp for stamp in check.sources.stamps if path_of(stamp.path, Path(today.folder)) == path)
-        return bool(Disk(Site(today.host)).change(Files(tuple(stamps), today.folder, today.host)))
+        return bool(Disk(LabLocation(today.host)).change(Files(tuple(stamps), today.folder, today.host)))
 
 
 def _paths_of(read: Files) -> list[Path]:

@@ -1,4 +1,4 @@
-"""`Ticket`: a step between its announcement and its end. `Activity`: the tickets of one pass of a scope."""
+"""A handle for each step between its announcement and its end, and a `StepTracker` for those of one pass."""
 
 from __future__ import annotations
 
@@ -59,13 +59,13 @@ class WaitListener(Protocol):
         """People have decided. Return whether there is room for the item; if not, this is asked again."""
 
 
-class Activity:
-    """One pass of a scope.
+class StepTracker:
+    """Tracks the open steps of one pass of a scope, and how long they wait.
 
     Attributes:
         place: None if its steps are no part of the record, as in a study.
         root: The pass of its node or item, which is itself unless it is inside a tool.
-        tickets: Its steps that have not ended.
+        handles: Its steps that have not ended.
         is_in_action: Whether it is inside an action, which a stop lets finish.
         has_moved: Of a root: whether `wait_kind` may have changed since the reporting thread last read it.
         why_ended: Of a root: why it may take no further step.
@@ -78,17 +78,17 @@ class Activity:
         skips_pace: Of a root: whether its calls go at once, and their refusals go to the caller.
     """
 
-    def __init__(self, place: StepPlace | None, outer: Activity | None = None, *, is_action: bool = False) -> None:
+    def __init__(self, place: StepPlace | None, outer: StepTracker | None = None, *, is_action: bool = False) -> None:
         self.place = place
-        self.root: Activity = self if outer is None else outer.root
+        self.root: StepTracker = self if outer is None else outer.root
         self.is_in_action: bool = is_action or (outer is not None and outer.is_in_action)
-        self.tickets: set[Ticket] = set()
+        self.handles: set[AnyStepHandle] = set()
         self.has_moved = False
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
         self.is_denied = self.is_over_budget = False
         self.began = time.monotonic()
-        self.questions: list[StepTicket] = []
+        self.questions: list[StepHandle] = []
         self.receives = 0
         self.was_paced = self.has_left_pace = self.skips_pace = False
         self.saved_keys: frozenset[str] = frozenset()  #: those before the checkpoint from which it continues
@@ -126,7 +126,7 @@ class Activity:
 
     def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
-        kinds = {ticket.wait_kind() for ticket in list(self.tickets)}
+        kinds = {handle.wait_kind() for handle in list(self.handles)}
         if not kinds or "" in kinds:
             return ""
         return "money" if "money" in kinds else "people"
@@ -157,7 +157,7 @@ class Activity:
         return seconds if since is None else seconds + time.monotonic() - since
 
 
-class Ticket:
+class AnyStepHandle:
     """A step of any kind.
 
     Attributes:
@@ -165,27 +165,27 @@ class Ticket:
         inside: The pass inside its tool, while that runs.
     """
 
-    def __init__(self, activity: Activity, id_: str = "") -> None:
-        self.activity = activity
+    def __init__(self, tracker: StepTracker, id_: str = "") -> None:
+        self.tracker = tracker
         self.id = id_ or new_id(8)
         self.waits_for: WaitReason = ""
-        self.inside: Activity | None = None
-        activity.tickets.add(self)
-        activity.root.has_moved = True
+        self.inside: StepTracker | None = None
+        tracker.handles.add(self)
+        tracker.root.has_moved = True
 
     def set_wait(self, kind: WaitReason) -> None:
         self.waits_for = kind
-        self.activity.root.has_moved = True
+        self.tracker.root.has_moved = True
 
     def wait_kind(self) -> WaitReason:
         return self.waits_for if self.inside is None else self.inside.wait_kind()
 
     def close(self) -> None:
-        self.activity.tickets.discard(self)
-        self.activity.root.has_moved = True
+        self.tracker.handles.discard(self)
+        self.tracker.root.has_moved = True
 
 
-class StepTicket(Ticket):
+class StepHandle(AnyStepHandle):
     """A tool call or a question.
 
     Attributes:
@@ -194,8 +194,13 @@ class StepTicket(Ticket):
         held_at: When the lab first held it back.
     """
 
-    def __init__(self, activity: Activity, intent: StepIntent, decision: Decision[StepGrant], arguments: str) -> None:
-        super().__init__(activity, intent.id)
+    def __init__(self, tracker: StepTracker, intent: StepIntent, decision: Decision[StepGrant], arguments: str) -> None:
+        super().__init__(tracker, intent.id)
         self.intent, self.decision, self.arguments = intent, decision, arguments
         self.has_request = False
         self.held_at: float | None = None
+
+
+Ticket = AnyStepHandle  # its name until 0.8
+StepTicket = StepHandle  # its name until 0.8
+Activity = StepTracker  # its name until 0.8
