@@ -40,6 +40,7 @@ from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
 MAX_PROPOSALS_NAMED = 3
+MAX_TIMER = 60.0  #: seconds for which a cell waits for the default of a question
 FIRST_WORD, NEXT_WORD = 1.0, 5.0  #: seconds until a message shows how many are left, and between two such messages
 
 
@@ -252,7 +253,9 @@ def needed(state: RunState, proposal: Proposal) -> str:
 
 
 def to_answer(state: RunState, question: Question) -> str:
-    """Names of the people that a question waits for; empty if an agent is asked as well."""
+    """Names of the people that a question waits for; empty if an agent is asked as well, or its default comes soon."""
+    if question.due is not None and question.due <= time.time() + MAX_TIMER:
+        return ""
     if any(asked.question == question.id for asked in unanswered(state)):
         return ""
     return ", ".join(may_answer(state, question)) or "nobody in this run"

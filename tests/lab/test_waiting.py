@@ -153,6 +153,26 @@ def test_a_cell_is_refused_if_a_node_lacks_its_result_and_only_a_person_can_deci
         run.wait(10)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("kernel")
+@pytest.mark.parametrize("is_queue", [False, True])
+def test_a_cell_waits_for_the_timer_of_a_question_if_that_ends_within_a_minute(lab, is_queue):
+    @hx.node(each="timers")
+    def ask(seconds):
+        return hx.context().question("Which order?", seconds=seconds, default="no reply")
+
+    def start(seconds):
+        if not is_queue:
+            return lab.start(hx.Dag.of(ask), inputs={"timers": {"a": seconds}})
+        desk = lab.queue(f"desk-{seconds}", hx.Dag.of(ask))
+        desk.add({"a": seconds})
+        return desk
+
+    assert start(1).wait(30)["ask"] == {"a": "no reply"}
+    with pytest.raises(hx.WouldBlock, match="dana"):
+        start(600).wait(30)
+
+
 @pytest.mark.usefixtures("kernel")
 def test_a_cell_may_wait_for_an_agent(lab: hx.Lab, slow_dag: hx.Dag) -> None:
     def slow(context: object) -> bool:
