@@ -124,7 +124,7 @@ test-model-clients: install ## the newest libraries that call models
 test-frameworks: install ## tools under the newest agent frameworks
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
-		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py
+		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py tests/queues/groups/test_listening_agents.py
 	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py \
 		tests/model_calls/test_uncounted.py tests/tools/test_unlisted.py tests/worker/test_unlisted_frameworks.py
 	@# CrewAI brings the oldest json5 that we allow.

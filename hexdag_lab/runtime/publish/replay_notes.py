@@ -24,7 +24,9 @@ def replay_notes(view: RunView, node: str) -> list[tuple[int, str]]:
     steps = view.state.steps
     notes = []
     if unmarked := steps.of_node(node).unmarked:
-        notes.append((min(unmarked.values()), describe_unmarked(steps, node)))
+        queue = view.state.queue
+        may_listen = view.state.dry_run is not None or (queue is not None and bool(queue.terms.group))
+        notes.append((min(unmarked.values()), describe_unmarked(steps, node, may_listen=may_listen)))
     if end := end_of_replay(view, node):
         notes.append(end)
     return notes

@@ -14,7 +14,7 @@ from hexdag_lab.core.runs.run import SETTLED, NodeState
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
 from .reworded import may_repeat
-from .unmarked_tools import after_announcement, note_marked
+from .unmarked_tools import after_announcement, after_receive, note_marked
 
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
@@ -39,6 +39,8 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     if e.step.kind not in ("question", "receive", "refused"):
         scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
         steps = note_marked(steps, e.node, e.step.name)
+    elif e.step.kind == "receive":
+        scope = scope._replace(progress=after_receive(scope.progress))
     if e.diverges:
         scope = scope._replace(diverged_in=scope.pass_id)
     steps = steps.with_scope(e.node, e.step.place.scope, scope)

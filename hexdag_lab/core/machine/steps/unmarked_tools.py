@@ -22,6 +22,11 @@ def after_announcement(progress: PassProgress, tool: str) -> PassProgress:
     return progress._replace(asked_tools=())
 
 
+def after_receive(progress: PassProgress) -> PassProgress:
+    """A tool that calls `receive` has to stay unmarked. If the model has asked for several, any of them may act."""
+    return progress._replace(asked_tools=()) if len(set(progress.asked_tools)) == 1 else progress
+
+
 def note_marked(steps: StepRecord, node: str, tool: str) -> StepRecord:
     own = steps.of_node(node)
     if tool in own.marked:
@@ -39,10 +44,13 @@ def note_unmarked(steps: StepRecord, node: str, asked: Iterable[str], seq: int) 
     return steps.with_node(node, unmarked=own.unmarked.updated(dict.fromkeys(new, seq)))
 
 
-def describe_unmarked(steps: StepRecord, node: str) -> str:
+def describe_unmarked(steps: StepRecord, node: str, *, may_listen: bool = False) -> str:
     """Return the warning about a node's unmarked tools; empty if none was seen."""
     names = sorted(steps.of_node(node).unmarked)
     if not names:
         return ""
     fact = f"{node} has used {first_few(names, MAX_NAMED)} without @hx.tool"
-    return safe_line(f"{fact}. Unless you mark them, tools run again after a crash or an edit, and in a trial")
+    text = f"{fact}. Unless you mark them, tools run again after a crash or an edit, and in a trial"
+    if may_listen:
+        text += ". Of one that calls receive, mark only the sending"
+    return safe_line(text)
