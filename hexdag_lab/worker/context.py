@@ -397,7 +397,8 @@ class RunContext:
 
         Args:
             seconds: How long to wait, from the first call; 0 only looks. Without it, there is no limit.
-            dry_run: The message that the first call of an item gets in a dry run or a trial.
+            dry_run: The message in a dry run or a trial, once for each item. Other calls there get None at once.
+                Without `seconds`, or at the tenth silence, the item ends as "would listen" instead.
 
         Returns:
             The value of the message, or None if none has come in time.
@@ -409,7 +410,7 @@ class RunContext:
         Example:
             >>> reply = hx.context().receive(timedelta(days=3))
         """
-        return receive(self._scope_here(), checked_seconds(seconds))
+        return receive(self._scope_here(), checked_seconds(seconds), dry_run)
 
     @property
     def earlier(self) -> EarlierCases:

@@ -46,6 +46,7 @@ from .context import UNCHANGED, AttemptSuspended, Note, RunContext, SendMessage,
 from .failures import ExplainedFailure, failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
+from .maps.listening_items import PlainInputs
 from .maps.outcomes import ItemOutcome
 from .maps.own_agents import with_own_agents
 from .maps.plan import has_plan
@@ -63,7 +64,7 @@ from .services import WorkerServices as WorkerServices
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .steps.dry_guards import guarding
-from .steps.scope import AttemptSteps, InputIds, StepScope, current_scope
+from .steps.scope import AttemptSteps, InputIds, StepScope, WouldListen, current_scope
 from .unnamed_code import offer_helpers
 
 
@@ -168,7 +169,7 @@ def _run_attempt(
                 with imports, watch, recording_steps(scope, world):
                     if task.each is None:
                         with _explaining_stand_ins(scope, arguments):
-                            value = _called(loaded, task, arguments, ctx, world, watch)
+                            value = _called_without_listeners(loaded, task, arguments, ctx, world, watch)
                     else:
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, send)
                 took = max(0.0, seconds() - scope.waited())
@@ -177,8 +178,8 @@ def _run_attempt(
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)
-        except Skip as skip:
-            send(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
+        except (Skip, WouldListen) as skip:
+            send(ms.Skipped(time.time(), task.node, task.fence, seconds(), str(skip)))
             return NOTHING
         except AttemptSuspended as suspend:
             suspended = ms.Suspended(time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved)
@@ -372,6 +373,15 @@ def _explaining_stand_ins(scope: StepScope, arguments: dict[str, Any]) -> Iterat
         if scope.attempt.task.dry_run is None or isinstance(error, Skip):
             raise
         raise ExplainedFailure(scope.stand_ins.explain(failure_of(error), arguments)) from None
+
+
+def _called_without_listeners(
+    loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, world: WorkerServices, watch: Watch
+) -> Any:
+    if not task.gets_no_messages:
+        return _called(loaded, task, arguments, ctx, world, watch)
+    inputs = PlainInputs(arguments)
+    return inputs.completed(_called(loaded, task, inputs.arguments, ctx, world, watch))
 
 
 def _called(

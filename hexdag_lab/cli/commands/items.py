@@ -34,7 +34,7 @@ def add(commands: Commands) -> None:
     items.add_argument("node", help="the name of a map")
     items.add_argument("--search", default="", metavar="TEXT", help="only those with this text in a value or an error")
     only = items.add_mutually_exclusive_group()
-    only.add_argument("--state", choices=(*FIRST, "waiting", "done"), help="only those in this state")
+    only.add_argument("--state", choices=(*FIRST, "waiting", "done", "would listen"), help="only those in this state")
     only.add_argument("--changed-since", type=version, metavar="VERSION", help="only those with another result")
     items.add_argument("--sort", default="", metavar="COLUMN", help="such as cost, actions or result.total")
     items.add_argument("--descending", action="store_true", help="put the largest first")

@@ -143,6 +143,11 @@ class Task(NamedTuple):
         return self.kind.is_test
 
     @property
+    def gets_no_messages(self) -> bool:
+        """Whether `ctx.receive` returns at once, as in a dry run, a trial or a study. A test has recorded ones."""
+        return not self.is_in_test and (self.dry_run is not None or not self.is_in_run)
+
+    @property
     def pinned_version(self) -> int:
         """The version whose surroundings it gets in a queue. A proposed one has a number below 0."""
         return -self.proposed_in or self.version

@@ -97,6 +97,7 @@ class ItemReport:
         scope: With `total`, the digest of the code and the other arguments. Items of another scope do not count.
         done: How many more items have a result.
         rescued: How many of these have it from `on_error`.
+        listening: How many of them would listen, and so have only a placeholder.
         failed: The items that have failed.
         outcomes: The batch that a later attempt gets back.
         rows: What screens show of these items, and of those that are about to start, as JSON.
@@ -123,6 +124,7 @@ class ItemReport:
     absent: tuple[str, ...] = ()
     returned: tuple[str, ...] = ()
     replaced: tuple[str, ...] = ()
+    listening: int = 0
 
     @property
     def full_answer(self) -> int:
@@ -133,8 +135,11 @@ class ItemReport:
 check_nested(AccessFailure, FailedItem, ItemChoice, ItemReport)
 
 
-ItemState = Literal["running", "done", "rescued", "failed"]
-"""An item is "rescued" if `on_error` has given its result."""
+ItemState = Literal["running", "done", "rescued", "failed", "would listen"]
+"""An item is "rescued" if `on_error` has given its result. It "would listen" if a dry run has no message for it."""
+
+WOULD_LISTEN = "<would listen>"
+"""Stands for such an item in its map's result. It is a text, because only plain data leaves a sandbox."""
 
 
 class ItemRow(NamedTuple):
@@ -144,7 +149,7 @@ class ItemRow(NamedTuple):
         position: Its place among the items, from 0.
         key: Its key in a dict, or else its position, as text; empty until it starts.
         state: "waiting", "running", "done", "failed", "asking" while it waits for people, or "rescued" if `on_error`
-            has given its result.
+            has given its result. In a dry run or a trial, one that waits for a message ends as "would listen".
         item: The beginning of its value; empty if the map or its source has a `preview` option.
         result: The beginning of its result; empty if the map has a `preview` option.
         error: Its error, in words.
@@ -231,6 +236,7 @@ class ItemRecord(NamedTuple):
     pace: NodePace | None = None
     names_keys: bool = False
     old_rows: tuple[ValueRef, ...] = ()
+    listening: int = 0
 
     @property
     def progress(self) -> Items:
@@ -239,7 +245,8 @@ class ItemRecord(NamedTuple):
     @property
     def summary(self) -> str:
         """The progress in words: "42 of 50, 2 failed"."""
-        return _summary(self.total, self.done, len(self.failed))
+        summary = _summary(self.total, self.done, len(self.failed))
+        return f"{summary}, {self.listening:,} would listen" if self.listening else summary
 
     def failed_lines(self, most: int) -> list[str]:
         """Return a line for each of the first failed items, and one that counts the others."""
@@ -260,6 +267,7 @@ class ItemRecord(NamedTuple):
             started=known.started + allowed,
             done=known.done + report.done,
             rescued=known.rescued + report.rescued,
+            listening=known.listening + report.listening,
             failed=known.failed + report.failed,
             rows=rows,
             old_rows=self.old_rows if known.names_keys else rows,

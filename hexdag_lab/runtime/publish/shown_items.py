@@ -182,7 +182,8 @@ class ShownItems:
         rec = self._rec
         self._is_public = self._is_public or self._shows_values()
         self._whole: ItemSource | None = None
-        if self._is_public and rec.state is NodeState.SUCCEEDED and rec.result is not None and not rec.items.rescued:
+        are_all_done = rec.state is NodeState.SUCCEEDED and not (rec.items.rescued or rec.items.listening)
+        if self._is_public and are_all_done and rec.result is not None:
             with suppress(HexdagError, OSError):  # if it was pruned, the outcomes of its items are still there
                 self._whole = source_of(self._read_own(rec.result), self.node)
         if self._whole is not None:

@@ -26,7 +26,7 @@ from .run_view import RunView, reader_of, step_reader
 
 ACTION_KINDS = ("action", "planned")
 FAILED, UNFINISHED = "failed", "not finished"
-WHY_UNKNOWN = {"done": "", "failed": FAILED, "rescued": FAILED}  #: by the state of an item
+WHY_UNKNOWN = {"done": "", "would listen": "", "failed": FAILED, "rescued": FAILED}  #: by the state of an item
 
 
 class ItemActions(NamedTuple):

@@ -40,9 +40,20 @@ from hexdag_lab.worker.steps.scope import StepScope, current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .cpu_watch import CpuWatch
 from .former_rows import former_contents
+from .listening_items import listening_keys
 from .naming import Renames, earlier_contents, find_gone, find_renames, name_items
 from .old_records import OldRecords
-from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
+from .outcomes import (
+    LISTENING,
+    EndedItems,
+    ItemOutcome,
+    MapItem,
+    decode_batch,
+    encode_batch,
+    failed_item,
+    failure_of_map,
+    row_of,
+)
 from .places import ItemPlaces
 from .plan import read_plan
 from .progress import ItemProgress, Pending
@@ -104,6 +115,9 @@ class MapAttempt:
         old = OldRecords(task.each, world.fetch)
         contents = earlier_contents([*old.outcome_ids, *earlier], steps)
         self._scope, self._items = self._identify_items(others, contents, steps)
+        self._listening = set[Any]()
+        if task.gets_no_messages:
+            self._listening = listening_keys([item.key for item in self._items], arguments.values())
         if task.each.only is not None:  # they keep the keys and ids that they have in the whole list
             chosen = self._source.positions_of(task.each.only)
             self._source = self._source.at(chosen)
@@ -270,6 +284,8 @@ class MapAttempt:
         return await self._progress.may_start(item.position)
 
     async def _call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        if item.key in self._listening:
+            return LISTENING
         if item.scope in self._renames.pairs:
             grant = await self._ask_whether_new(item)
             if grant.kind == "stop":
@@ -343,6 +359,7 @@ class MapAttempt:
         report = ItemReport(
             done=len(ended) - len(failures),
             rescued=sum(outcome.state == "rescued" for outcome in ended.values()),
+            listening=sum(outcome.state == LISTENING.state for outcome in ended.values()),
             failed=tuple(failed_item(self._items[at], outcome) for at, outcome in failures.items()),
             outcomes=batch and self._stored(batch),
             rows=self._stored(values.compress(values.kept("json", json.dumps(rows).encode()))) if rows else None,

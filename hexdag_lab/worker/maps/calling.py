@@ -31,7 +31,7 @@ from hexdag_lab.worker.services import WorkerServices
 from hexdag_lab.worker.steps.own_timeouts import is_own_timeout, needs_unpaced_pass, warn_of_questions
 from hexdag_lab.worker.steps.scope import StepScope
 
-from .outcomes import ItemOutcome, MapItem
+from .outcomes import LISTENING, ItemOutcome, MapItem
 from .shared_objects import SharedObjects
 from .threads import Threads
 
@@ -110,8 +110,8 @@ class ItemCaller:
             return call_callback(on_error, self._loaded.fn, arguments, failure)
 
         outcome = await self._outcome(item, failures, call_on_error, is_async(on_error), is_rescue=True)
-        if outcome is None:
-            return None
+        if outcome is None or outcome is LISTENING:
+            return outcome
         if outcome.failure is None:
             return outcome._replace(state="rescued", failure=failure)
         message = f"{outcome.failure.message} (in on_error, after {failure})"
@@ -146,6 +146,8 @@ class ItemCaller:
             return None
         if scope.error is not None:
             return ItemOutcome("failed", failure=failure_of(NoRetry(scope.error)))
+        if scope.would_listen:
+            return LISTENING
         if outcome.failure is not None and scope.attempt.task.dry_run is not None:
             outcome = outcome._replace(failure=scope.stand_ins.explain(outcome.failure, arguments))
         if outcome.failure is not None and self._loaded.on_error is None and (calls := scope.calls) is not None:

@@ -10,7 +10,15 @@ from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import first_few, shortened
-from hexdag_lab.core.runs.items import FIX_FOR_DENIED, AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
+from hexdag_lab.core.runs.items import (
+    FIX_FOR_DENIED,
+    WOULD_LISTEN,
+    AccessFailure,
+    FailedItem,
+    ItemIds,
+    ItemRow,
+    ItemState,
+)
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.serialization import values
@@ -73,6 +81,8 @@ class ItemOutcome(NamedTuple):
     seconds: float | None = None
     is_denied: bool = False
 
+
+LISTENING = ItemOutcome("would listen", WOULD_LISTEN)
 
 EndedItems = dict[int, ItemOutcome]
 """Outcomes by the position of their items."""

@@ -20,6 +20,7 @@ from hexdag_lab.worker.reporter.attempt_calls import LabLink
 from .scope import StepScope
 
 MAX_DAYS = 3650
+MAX_SILENCES = 10  #: in a dry run, where a loop of reminders would never end
 RECEIVE = "receive"
 
 
@@ -38,12 +39,14 @@ def checked_seconds(seconds: object) -> float | None:
     return float(seconds)
 
 
-def receive(scope: StepScope, seconds: float | None) -> Any:
+def receive(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:
     """Return the next message of the scope's case, or None after some seconds."""
     scope.raise_if_ended()
     if scope.outer is not None:  # a replay of the tool would skip the call, and so lose its message
         fix = "mark only the sending with @hx.tool, and call receive after it, in an unmarked function"
         scope.fail(NotAllowed(f"the tool {scope.tool} cannot call receive", rule="step", fix=fix))
+    if scope.attempt.task.gets_no_messages:
+        return _receive_at_once(scope, seconds, dry_run)
     calls = scope.calls
     if calls is None or calls.place is None or not calls.place.stage:
         scope.fail(NotAllowed(f"receive has no messages: {NO_GROUPS}", rule="step"))
@@ -67,6 +70,17 @@ def receive(scope: StepScope, seconds: float | None) -> Any:
     value = grant.outcome.value
     assert value is not None
     return read_value(value, calls.attempt.link, scope.attempt.classes)
+
+
+def _receive_at_once(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:
+    scope.attempt.has_used_dry_run = True  # or a real run would take over a trial's result
+    if dry_run is not None and not scope.has_dry_message:
+        scope.has_dry_message = True
+        return dry_run
+    scope.silences += 1
+    if seconds is None or scope.silences >= MAX_SILENCES:
+        scope.end_as_listening()
+    return None
 
 
 def read_value(ref: ValueRef, link: LabLink, classes: Classes) -> Any:

@@ -34,6 +34,7 @@ from .sent_requests import SentRequests
 from .stand_ins import StandInUse
 from .tool_code import ToolCode
 
+NO_MESSAGE = "it would listen for a message; receive(dry_run=…) gives it one"
 MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its threads
 
 
@@ -52,6 +53,10 @@ class AttemptSuspended(BaseException):
     ) -> None:
         self.proposal, self.asks, self.lacks_money, self.step, self.gave_up = proposal, asks, lacks_money, step, gave_up
         super().__init__(proposal)
+
+
+class WouldListen(BaseException):
+    """Ends a node or an item that would wait for a message, where none can come. Frameworks catch no BaseException."""
 
 
 class InputIds(NamedTuple):
@@ -186,6 +191,8 @@ class StepScope:
         action_errors: What the actions that it has called have raised. Each has its own record.
         tries: By idempotency key, how often it has run an action.
         child_file: In a dry run, where its child processes list their calls.
+        silences: In a dry run, how many it has got. `has_dry_message` is whether it has got its `dry_run=`.
+        would_listen: Whether it ends there, whatever the code makes of it.
         at_end: What is called when its code has ended, while it can still take steps.
     """
 
@@ -207,6 +214,9 @@ class StepScope:
     action_errors: list[BaseException] = field(default_factory=list)
     tries: Counter[str] = field(default_factory=Counter)
     child_file: str = ""
+    silences: int = 0
+    has_dry_message: bool = False
+    would_listen: bool = False
     at_end: list[Callable[[], None]] = field(default_factory=list)
     fresh_values: FreshValues = field(default_factory=FreshValues)
 
@@ -287,6 +297,16 @@ class StepScope:
             raise AttemptSuspended("", lacks_money=root.recorder.refusal)
         if root.error is not None:
             raise NoRetry(root.error)
+        if root.would_listen:
+            raise WouldListen(NO_MESSAGE)
+
+    def end_as_listening(self) -> NoReturn:
+        """End the node or item without a result. Its other tasks take no further step."""
+        root = self.root
+        root.would_listen = True
+        if root.calls is not None:
+            root.calls.why_ended = NO_MESSAGE
+        raise WouldListen(NO_MESSAGE)
 
     def fail(self, error: Exception) -> NoReturn:
         """End the node or item with an error. Frameworks would hand it to the model, and go on."""

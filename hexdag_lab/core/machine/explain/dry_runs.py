@@ -42,6 +42,9 @@ def dry_run_note(state: RunState, node: str = "") -> str:
         sentences.append(f"Tools without @hx.tool really run: {first_few(unmarked, MAX_NAMED)}.")
     if state.dry_run.allow:
         sentences.append(f"Requests to {first_few(state.dry_run.allow, MAX_NAMED)} are really sent.")
+    # Such an item would listen in the maps below too.
+    if listening := max((rec.items.listening for name, rec in state.nodes.items() if node in ("", name)), default=0):
+        sentences.append(f"{counted(listening, 'item')} would listen for a message; receive(dry_run=…) gives one.")
     settled = {name for name in nodes if state.nodes[name].state in SETTLED}
     if sent := _requests_of(state, settled, "sent"):
         sentences.append(f"It has really sent: {first_few(sorted(set(sent)), MAX_REQUESTS)}.")
