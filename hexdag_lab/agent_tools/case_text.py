@@ -119,6 +119,7 @@ def _case_lines(case: Case, stages: Collection[str]) -> Iterator[str]:
         if stage == case.stages[0] and not messages:
             yield f"input of {stage}: {case.value_text}"
         yield from (f"[{stage}] {message['role']}: {message['content']}" for message in messages)
+        yield from (f"{stage} has received: {text or 'nothing in time'}" for text in case.received_texts(stage))
         yield from (f"action of {stage}: {action.name} {action.arguments}" for action in actions_in(case, stage))
         if stage in case.result_texts:
             yield f"result of {stage}: {case.result_texts[stage]}"

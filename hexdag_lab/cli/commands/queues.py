@@ -123,7 +123,7 @@ def print_summary(lab: Lab, queue: Queue) -> None:
     for column in queue_of(queue.state).tests:
         passed = column.marks.count(PASSED)
         failed = column.marks.count(FAILED)
-        others = queue.cases.counts.get("done", 0) - passed - failed
+        others = queue.cases.counts.get("done", 0) - queue_of(queue.state).received - passed - failed
         print(safe_line(f"test {column.label}: {passed:,} passed, {failed:,} failed, {others:,} not checked"))
     if queue.status == "PAUSED":
         _print_pause(queue)

@@ -11,6 +11,7 @@ from hexdag_lab.core.base.field_types import check_nested
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 
 ACTIONS = "actions"  #: the parameter of a test that gets the actions of a case
+MESSAGES = "messages"  #: the one that gets the messages which it has received
 UNTESTED, PASSED, FAILED, NOT_CHECKED, POSTPONED = b" +-?~"
 
 

@@ -13,14 +13,14 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.stages import split_graph
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.queues.table import queue_of
-from hexdag_lab.core.runs.ratings import ACTIONS, CheckFunction
+from hexdag_lab.core.runs.ratings import ACTIONS, MESSAGES, CheckFunction
 from hexdag_lab.lab.connection.connection import Connection
 
 
 def ship_tests(connection: Connection, tests: Any, dag: Dag, source: str) -> tuple[CheckFunction, ...]:
     if not isinstance(tests, list | tuple):
         raise SchemaError(f"tests must be a list of functions, as in tests=[no_late_refund], not {brief(tests)}")
-    offered = (source, *split_graph(dag, source).stages, ACTIONS)
+    offered = (source, *split_graph(dag, source).stages, ACTIONS, MESSAGES)
     shipped: dict[str, CheckFunction] = {}
     for test in tests:
         if not inspect.isfunction(test):

@@ -18,6 +18,7 @@ from hexdag_lab.core.machine.queues.archive import with_only
 from hexdag_lab.core.machine.queues.groups import case_ahead
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.record import receives_in
 from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
 from hexdag_lab.core.runs.cases import CaseState
 from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
@@ -155,7 +156,7 @@ class Case:
     @property
     def checks(self) -> dict[str, CaseCheck]:
         """Its `tests` in full: each has `passed`, `is_judge`, and `why` it has failed or is not checked."""
-        columns = queue_of(self._run).tests
+        columns = () if self.received_by else queue_of(self._run).tests  # a message is tested with its receiver
         return {column.test.name: check for column in columns if (check := column.check_of(self._row.number))}
 
     def review_cells(self) -> dict[str, str]:
@@ -187,6 +188,15 @@ class Case:
 
         :meta private:"""
         return {stage: self._text(kept) for stage, kept in self._kept_results().items() if not self._is_private(stage)}
+
+    def received_texts(self, stage: str) -> list[str]:
+        """What the calls of `receive` in a stage have got, for a screen. A silence is an empty text.
+
+        :meta private:"""
+        steps = receives_in(self.run_state.steps.entries[id_] for id_ in self.row.steps)
+        is_hidden = self._is_private(queue_of(self._run).terms.source) or self._is_private(self.stages[0])
+        own = (step for step in steps if step.node == stage and not is_hidden)
+        return [self._text(step.outcome.value) if step.outcome and step.intent.message else "" for step in own]
 
     def _kept_results(self) -> dict[str, ValueRef]:
         results = self.row.results
@@ -299,7 +309,7 @@ class CaseList(Mapping[str, Case]):
         """How many cases are "good", "bad" or "rated", are done but "unrated", and how many "fails_test" finds."""
         rated = [self[key] for key in self._queue.ratings]
         good = sum(rating.value == "good" for rating in self._queue.ratings.values())
-        unrated = self._queue.count("done") - sum(case.state == "done" for case in rated)
+        unrated = self._queue.count("done") - self._queue.received - sum(case.state == "done" for case in rated)
         counts = {"good": good, "bad": len(rated) - good, "rated": len(rated), "unrated": unrated}
         return counts | {"fails_test": len(self._failing())}
 
@@ -341,7 +351,8 @@ class CaseList(Mapping[str, Case]):
             rated = {key for key, rating in queue.ratings.items() if only in (rating.value, "rated")}
             return (key for key in keys if key in rated)
         if only == "unrated":
-            return (key for key in keys if key not in queue.ratings and self[key].state == "done")
+            unrated = (self[key] for key in keys if key not in queue.ratings)
+            return (case.key for case in unrated if case.state == "done" and not case.received_by)
         if only == "flagged":
             return (key for key in keys if self[key].is_flagged)
         return (key for key in keys if not only or self[key].state == only)

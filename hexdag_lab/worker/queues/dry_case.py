@@ -95,6 +95,7 @@ class DryCase:
         if end.result is None:
             self.row = self.row._replace(state="failed", stage=end.stage, failure=failure)
             return
+        self.playback.end_stage(end.result)
         self.row = self.row._replace(results=self.row.results.updated({end.stage: end.result}))
         if len(self.row.results) == len(self._task.stages):
             self.row = self.row._replace(state="done")
@@ -130,7 +131,7 @@ class DryCase:
         is_good = recording.rating is not None and recording.rating.value == "good"
         calls = calls_in(case.steps if is_good else map(_as_asked, case.steps))
         source = task.stages[0].source
-        run = FinishedCase(row.key, source, row.value, row.results, calls, tools_in(task.stage_codes))
+        run = FinishedCase.of(case, source, tools_in(task.stage_codes))._replace(calls=calls)
         if row.failure is not None:
             actions = tuple(call.for_diff() for call in run.actions)
             return CaseRun("failed", f"{row.stage}: {row.failure}", actions=actions)

@@ -59,6 +59,8 @@ class DryJob:
     def _report(self, report: CallReport) -> Grants | None:
         if report.of_earlier is not None:
             return self._link.report(report)
+        for stage_end in () if report.of_cases is None else report.of_cases.ends:  # before the next stage's steps
+            self._cases[stage_end.key].end_stage(stage_end)
         for end in report.steps.ends:
             self._owners[end.id].playback.end_step(end)
         for receipt in report.receipts:
@@ -103,8 +105,6 @@ class DryJob:
 
     def _decide_cases(self, report: WalkerReport) -> CaseLeases | None:
         """Return None when the walker has to end."""
-        for end in report.ends:
-            self._cases[end.key].end_stage(end)
         over = [key for key in self._running if key in report.returned or not self._cases[key].row.is_open]
         for key in over:
             self._running.remove(key)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from hexdag_lab.core.machine.queues.archive import WholeCase
-from hexdag_lab.core.machine.steps.record import StepEntry
+from hexdag_lab.core.machine.steps.record import StepEntry, receives_in
 from hexdag_lab.core.runs.action_diff import ActionCall, is_same_but_for_prose
 from hexdag_lab.core.runs.cases import StageResult
 from hexdag_lab.core.runs.value import ValueRef
@@ -45,6 +45,7 @@ class FinishedCase(NamedTuple):
         source: The name under which tests get its `value`.
         calls: Its actions and lookups, in order.
         tools: The marked tools of its version, as far as they are known.
+        messages: Those that it has received.
     """
 
     key: str
@@ -53,10 +54,12 @@ class FinishedCase(NamedTuple):
     results: Mapping[str, StageResult]
     calls: tuple[CaseCall, ...] = ()
     tools: frozenset[str] = frozenset()
+    messages: tuple[ValueRef, ...] = ()
 
     @classmethod
     def of(cls, case: WholeCase, source: str, tools: frozenset[str] = frozenset()) -> FinishedCase:
-        return cls(case.row.key, source, case.row.value, case.row.results, calls_in(case.steps), tools)
+        row = case.row
+        return cls(row.key, source, row.value, row.results, calls_in(case.steps), tools, messages_in(case.steps))
 
     @property
     def actions(self) -> list[CaseCall]:
@@ -117,6 +120,11 @@ def calls_in(steps: Iterable[StepEntry], scope: str = "") -> tuple[CaseCall, ...
         calls = [tried for tried in calls if tried.error is None or tried.for_diff() != call.for_diff()]
         calls.append(call)
     return tuple(calls)
+
+
+def messages_in(steps: Iterable[StepEntry]) -> tuple[ValueRef, ...]:
+    outcomes = (step.outcome for step in receives_in(steps) if step.intent.message)
+    return tuple(outcome.value for outcome in outcomes if outcome is not None and outcome.value is not None)
 
 
 def _is_tool_call(step: StepEntry) -> bool:

@@ -19,7 +19,7 @@ from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.case_runs import CaseRun
 from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants
-from hexdag_lab.core.runs.ratings import ACTIONS, CaseCheck, Rating
+from hexdag_lab.core.runs.ratings import ACTIONS, MESSAGES, CaseCheck, Rating
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent
 from hexdag_lab.model_calls import tap
 from hexdag_lab.worker.failures import message_of
@@ -176,6 +176,8 @@ def _arguments(test: Callable[..., Any], case: FinishedCase, read: ReadValue) ->
             if not all(call.is_whole for call in calls):
                 raise SchemaError("the arguments of its actions are not stored in full")
             arguments[name] = [call._replace(result=call.result and read(call.result)) for call in calls]
+        elif name == MESSAGES and parameter.default is parameter.empty:
+            arguments[name] = [read(ref) for ref in case.messages]
         elif parameter.default is parameter.empty:
             raise SchemaError(f"the version of this case has no stage {name}")
     return arguments

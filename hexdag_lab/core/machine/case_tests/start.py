@@ -12,6 +12,7 @@ from hexdag_lab.core.evidence.case_rule import MAX_RUNS, tally_case
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals import signatures
+from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
@@ -79,13 +80,25 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
         shown.update(key for key, case in test.cases.items() if case.role == "shown")
     unrated = sorted(known - roles.keys())
     keys = sorted(_shuffled_keys(state), key=shown.__contains__)
-    others = (key for key in keys if key not in roles and key not in known and _was_handled(queue.case(key)))
+    others: Iterator[str] = (
+        key for key in keys if key not in roles and key not in known and _was_handled(queue.case(key))
+    )
+    others = _one_of_each_group(queue, others, taken=unrated)
     unrated += islice(others, min(max(0, count - len(unrated)), queue.total))
     for key in unrated:
         roles[key] = "shown" if key in shown else "drawn"
     for key in _cases_with_votes(state, proposal)[: min(count, MAX_VOTED)]:
         roles.setdefault(key, "shown")  # it is not drawn by chance, so it stays out of the verdict
     return roles
+
+
+def _one_of_each_group(queue: QueueState, keys: Iterable[str], *, taken: Iterable[str]) -> Iterator[str]:
+    """The cases of a group are alike, so a verdict must not count them as independent."""
+    groups = {case.group for case in map(queue.case, taken) if case is not None}
+    for case in filter(None, map(queue.case, keys)):
+        if not case.group or case.group not in groups:
+            groups.add(case.group)
+            yield case.key
 
 
 def _cases_with_votes(state: RunState, proposal: str) -> list[str]:
@@ -122,7 +135,7 @@ def _cases_of_earlier_revisions(state: RunState, id_: str) -> Iterator[PastCase]
 
 
 def _was_handled(case: CaseRecord | None) -> bool:
-    """A case that was added as done has no recording."""
+    """A case that was added as done has no recording, and nor has a received message."""
     return case is not None and case.state == "done" and case.leases > 0
 
 

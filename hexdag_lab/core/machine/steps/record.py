@@ -136,6 +136,11 @@ def actions_that_ran(steps: Iterable[StepEntry]) -> list[StepEntry]:
     return actions
 
 
+def receives_in(steps: Iterable[StepEntry]) -> list[StepEntry]:
+    """Return the calls of `receive` among the steps of a case, in their order, and without their repeats."""
+    return list({step.origin: step for step in steps if step.intent.kind == "receive"}.values())
+
+
 def _has_run(entry: StepEntry) -> bool:
     has_raised = entry.intent.kind == "action" and entry.state == "raised"
     return (entry.may_have_acted or has_raised) and not entry.is_replay
