@@ -1713,7 +1713,7 @@ export interface CallGroup {
   polled_at: number | null;
 }
 /**
- * A case of a group. `body` is its longest text. If it has `why_hidden`, it has neither that nor `fields`.
+ * A case of a group. `body` is its main text. If it has `why_hidden`, it has neither that nor `fields`.
  */
 export interface CallMessage {
   key: string;

@@ -6,6 +6,7 @@ export const STATES: Record<string, { sign: string; word: string }> = {
   rescued: { sign: "↩", word: "Rescued" },
   running: { sign: "▶", word: "Running" },
   waiting: { sign: "○", word: "Not started" },
+  "would listen": { sign: "◌", word: "Would listen" },
   done: { sign: "✓", word: "Done" },
   skipped: { sign: "–", word: "Skipped" },
   cancelled: { sign: "⊘", word: "Cancelled" },
