@@ -86,7 +86,7 @@ class EarlierCase:
     @cached_property
     def _content(self) -> CaseContent:
         record = self._record
-        if record.content is None:
+        if record.content is None:  # it is large, or in the archive
             (record,) = self._reader.ask(only=self.key)
         if record.content is None:
             raise HexdagError(record.why_not)

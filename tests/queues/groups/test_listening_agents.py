@@ -55,7 +55,7 @@ async def langgraph_agent(url, tool, text):
     return (await agent.ainvoke({"messages": [("user", text)]}))["messages"][-1].content
 
 
-AGENTS = {"pydantic_ai": pydantic_ai_agent, "agents": openai_agent, "langchain_openai": langgraph_agent}
+AGENTS = {"pydantic_ai": pydantic_ai_agent, "agents": openai_agent, "langchain": langgraph_agent}
 
 
 def stage_for(agent, url, is_async):
