@@ -13,14 +13,16 @@ from hexdag_lab.agents import Agent, name_of
 from hexdag_lab.core.base.errors import RunFailed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.safe_text import safe, safe_line
-from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.base.wording import counted, first_lines
 from hexdag_lab.core.dag.node import NodeRef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.queues.table import graph_of, is_stage, queue_of
 from hexdag_lab.core.machine.queues.troubles import (
     describe_failed_poll,
+    describe_held_groups,
     describe_load_failures,
     describe_outage,
+    describe_unhandled_messages,
     failed_shared_nodes,
     troubles,
 )
@@ -45,6 +47,7 @@ from .waiting import awaited, wait
 
 MAX_EAGER = 200  #: cases whose results `wait` loads at once
 MAX_NAMED = 3  #: failed cases in a warning
+MAX_WARNED = 10  #: cancelled cases whose messages a warning names
 
 
 class Queue(Run):
@@ -194,6 +197,8 @@ class Queue(Run):
     ) -> list[str] | ProposalHandle:
         """End some cases, and withdraw their requests. Without `items`, propose to end the whole queue.
 
+        The messages that such a case has received start no case. A warning names them.
+
         Args:
             by: Somebody who may steer the queue. Defaults to the lab's owner.
             reason: As in `Run.cancel`.
@@ -209,7 +214,14 @@ class Queue(Run):
         if items is None:
             return super().cancel(by, reason, in_reply_to=in_reply_to)
         who = name_of(by or self._connection.owner)
-        return send(self._connection, self.id, [ms.CancelCases(time.time(), who, self._keys(items))])
+        cancelled = self._cancel_cases(who, items)
+        rows = filter(None, map(queue_of(self.state).case, cancelled))
+        if texts := list(filter(None, map(describe_unhandled_messages, rows))):
+            warn_user(safe("\n".join(first_lines(texts, MAX_WARNED))), UserWarning)
+        return cancelled
+
+    def _cancel_cases(self, by: str, items: Iterable[Any]) -> list[str]:
+        return send(self._connection, self.id, [ms.CancelCases(time.time(), by, self._keys(items))])
 
     def _keys(self, items: Any) -> tuple[str, ...]:
         if isinstance(items, str | bytes) or not isinstance(items, Iterable):
@@ -291,7 +303,11 @@ class Queue(Run):
             failed = view.cases.page(only="failed", size=MAX_NAMED)
             errors = "; ".join(f"{case.key} in {case.stage}: {case.error}" for case in failed.cases)
             text = f"queue {self.id} has {counted(failed.total, 'failed case')} ({errors})"
-            warn_user(safe(f"{text}. retry() runs them again, on the newest version"), UserWarning)
+            text += ". retry() runs them again, on the newest version"
+            if queue_of(view.state).holding:
+                held = describe_held_groups(view.state)
+                text += f". {held or 'A failed case holds its group until it is retried or cancelled'}"
+            warn_user(safe(text), UserWarning)
         return self.results()
 
     def __repr__(self) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 from hexdag_lab.cli.call_editing import assignments, edit_argument
 from hexdag_lab.cli.parser import Commands, given, screen, watched
 from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, Refused
+from hexdag_lab.core.machine.explain.listeners import listening_alert
 from hexdag_lab.core.machine.explain.standing import revision_notes
 from hexdag_lab.core.machine.proposals.renewal import renewal_id
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
@@ -138,6 +139,8 @@ def _vote_on(lab: Lab, id_: str, options: argparse.Namespace, *, in_bulk: bool =
     print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
     if proposal.step is not None and proposal.step.corrected_by:
         print(f"corrected: {proposal.summary}")
+    if alert := listening_alert(proposal.run_state, proposal.run_state.proposals[proposal.id]):
+        print(f"{alert['headline']}: {alert['details'][0]}")
     if said and not said.waits:
         print(said)
     elif said:

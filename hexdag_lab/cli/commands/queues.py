@@ -6,7 +6,10 @@ import argparse
 import json
 import shlex
 import sys
+import time
 import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from hexdag_lab.cli.case_files import check_spelling, read_cases
@@ -15,12 +18,17 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.base.wording import counted, first_few, spell_cost
 from hexdag_lab.core.machine.budget.budget_requests import paused
+from hexdag_lab.core.machine.explain.listeners import older_listeners
+from hexdag_lab.core.machine.queues.groups import listening_on_older_versions
 from hexdag_lab.core.machine.queues.table import queue_of
-from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
+from hexdag_lab.core.machine.queues.troubles import describe_held_groups
 from hexdag_lab.core.runs.ratings import FAILED, PASSED
 from hexdag_lab.lab import Lab, Queue
 from hexdag_lab.runtime.publish.cases import REVIEW_FILTERS, STATES, Case
+from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.run_view import case_view, step_reader
+from hexdag_lab.serialization.case_keys import case_key
+from hexdag_lab.views.model.group_thread import group_thread
 
 from .items import MAX_LINES, print_field
 
@@ -46,7 +54,10 @@ def add(commands: Commands) -> None:
     task = cases.add_mutually_exclusive_group()
     task.add_argument("--all", action="store_true", help="list all, and not only the newest")
     task.add_argument("--show", metavar="KEY", help="show this case in full")
-    task.add_argument("--retry", nargs="*", metavar="KEY", help="run these failed cases again; default: all of them")
+    task.add_argument("--group", metavar="GROUP", help="show this group as one thread")
+    text = "move these failed, cancelled or listening cases to the newest version; default: all failed ones"
+    task.add_argument("--retry", nargs="*", metavar="KEY", help=text)
+    task.add_argument("--retry-listening", action="store_true", help="retry all that listen on an older version")
     task.add_argument("--cancel", nargs="+", metavar="KEY", help="end these cases, and withdraw their requests")
     rating = commands.add("rate", _rate, "say whether a case of a queue went well")
     rating.add_argument("queue", help=QUEUE)
@@ -72,28 +83,40 @@ def _add(options: argparse.Namespace) -> None:
         cases = read_cases(Path(options.file), options.key, options.encoding)
         if not options.exact_keys:
             check_spelling(cases, set(queue.cases))
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always", UserWarning)
+        with _printing_warnings():
             new = queue.add(list(cases.values()), options.key, done=options.done, by=options.by)
-        verb = "recorded as done" if options.done else "added"
-        print(f"{counted(len(new), 'case')} {verb}, {len(cases) - len(new):,} known already")
-        for warning in caught:
-            print(safe_line(f"hexdag-lab: {warning.message}"), file=sys.stderr)
+            verb = "recorded as done" if options.done else "added"
+            print(f"{counted(len(new), 'case')} {verb}, {len(cases) - len(new):,} known already")
         print_summary(lab, queue)
 
 
+@contextmanager
+def _printing_warnings() -> Iterator[None]:
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        yield
+    for warning in caught:
+        print(safe_line(f"hexdag-lab: {warning.message}"), file=sys.stderr)
+
+
 def _cases(options: argparse.Namespace) -> None:
-    if (options.search or options.state) and (options.retry is not None or options.cancel):
+    if (options.search or options.state) and (options.retry is not None or options.retry_listening or options.cancel):
         raise ValueError("--search and --state only filter the list; give --retry or --cancel the keys of the cases")
     with watched(options.store) as lab:
         queue = _open(lab, options)
         if options.show is not None:
             _print_case(queue, queue.cases.find(options.show))
             return
-        if options.retry is not None:
+        if options.group is not None:
+            _print_thread(queue, case_key(options.group))
+            return
+        if options.retry_listening:
+            print_outcome("retried", queue.retry(items=listening_on_older_versions(queue.state), by=options.by))
+        elif options.retry is not None:
             print_outcome("retried", queue.retry(items=options.retry or None, by=options.by))
         elif options.cancel:
-            print_outcome("cancelled", queue.cancel(items=options.cancel, by=options.by))
+            with _printing_warnings():
+                print_outcome("cancelled", queue.cancel(items=options.cancel, by=options.by))
         else:
             _print_list(queue, options)
         print_summary(lab, queue)
@@ -117,6 +140,10 @@ def print_outcome(verb: str, keys: object) -> None:
 
 def print_summary(lab: Lab, queue: Queue) -> None:
     print(f"queue {queue.id} runs v{queue.state.version}, and has {queue.cases}")
+    if held := describe_held_groups(queue.state):
+        print(safe_line(held))
+    if (older := older_listeners(queue.state)) is not None:
+        print(safe_line(f"{older['headline']}: {older['details'][0]}"))
     counts = queue.cases.review_counts
     if counts["rated"]:
         print(f"rated: {counts['good']:,} good, {counts['bad']:,} bad")
@@ -155,17 +182,43 @@ def _print_list(queue: Queue, options: argparse.Namespace) -> None:
         return
     key = Column("case", overflow="fold", max_width=36)  # never cut, since other commands need it
     last = Column("value or error", no_wrap=True, ratio=1)
-    table = Table(key, "state", "version", last, box=None, pad_edge=False, expand=True)
+    group = [Column("group", overflow="fold", max_width=16)] if queue_of(queue.state).terms.group else []
+    table = Table(key, *group, "state", "version", last, box=None, pad_edge=False, expand=True)
     for case in page.cases:
-        cells = case.key, _state(case), f"v{case.version}" if case.version else "", case.error or case.value_text
+        cells = [case.key, _state(case), f"v{case.version}" if case.version else "", case.error or case.value_text]
+        if group:
+            cells.insert(1, shown_text(case.group or ""))
         table.add_row(*(Text(safe_line(cell)) for cell in cells))
     screen().print(table)
     if len(page.cases) < page.total:
         print(f"the newest {len(page.cases)} of {page.total:,}; --all lists all, and --show KEY shows one in full")
 
 
+def _print_thread(queue: Queue, group: str) -> None:
+    from rich.table import Column, Table
+    from rich.text import Text
+
+    thread = group_thread(queue.cases, group)
+    print(f"group {thread['group']}" + (", the latest part" if thread["is_cut"] else ""))
+    who = Column(overflow="fold", max_width=20)
+    table = Table(Column(no_wrap=True), who, Column(overflow="fold"), box=None, pad_edge=False, show_header=False)
+    for entry in thread["entries"]:
+        text = Text(entry["text"])
+        if entry["until"] is not None:
+            text.append(f" until {_day_and_time(entry['until'])}")
+        if entry["note"]:
+            text.append(f" ({entry['note']})", "yellow" if entry["needs_attention"] else "dim")
+        name = Text(entry["key"]) if entry["kind"] == "message" else Text(entry["stage"], "bold")
+        table.add_row(_day_and_time(entry["at"]), name, text)
+    screen().print(table)
+
+
+def _day_and_time(at: float) -> str:
+    return time.strftime("%b %d %H:%M", time.localtime(at))
+
+
 def _state(case: Case) -> str:
-    parts = [f"{case.state} in {case.stage}" if case.stage else case.state]
+    parts = [case.status]
     if case.is_flagged:
         parts.append("flagged")
     if case.rating is not None:
@@ -179,8 +232,8 @@ def _print_case(queue: Queue, case: Case) -> None:
     cost = spell_cost(case.cost, is_estimate=case.is_estimate)
     version = f", on v{case.version}, for {cost}" if case.version else ""
     print(safe_line(f"case {case.key}: {_state(case)}{version}"))
-    if case.is_flagged:
-        print(f"Its key came again with another value. {FLAG_ADVICE}")
+    for warning in case.warnings:
+        print(safe_line(warning))
     print_field("value", case.value_text)
     for stage, text in case.result_texts.items():
         print_field(stage, text)
@@ -195,3 +248,5 @@ def _print_case(queue: Queue, case: Case) -> None:
     if case.error:
         print_field("error", f"{case.error}\n{case.trace}".rstrip())
     print(safe_line(f"`{shlex.join(['hexdag-lab', 'steps', queue.id, '--item', case.key])}` shows its steps"))
+    if case.group:
+        print(safe_line(f"`{shlex.join(['hexdag-lab', 'cases', queue.id, f'--group={case.group}'])}` shows its thread"))

@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
 from hexdag_lab.core.machine.explain.title import change_without_reasons
 from hexdag_lab.core.machine.proposals.tool_voters import people_who_decide_calls
 from hexdag_lab.core.machine.questions.questions import may_answer, unanswered
+from hexdag_lab.core.machine.queues.groups import holding_cases
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.troubles import failed_shared_nodes, load_failures
 from hexdag_lab.core.machine.state import RunState
@@ -196,6 +197,9 @@ def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
     for name in failed_shared_nodes(state) if queue.fresh is not None else ():
         reason = f"{name} has failed. New cases wait until you retry or change it."
         yield from _of_queue(state, f"shared/{name}/{state.version}", "cannot begin its cases", reason)
+    for case in holding_cases(queue):
+        reason = f"Case {case.key} has failed, and holds its group until you retry or cancel it. Later messages wait."
+        yield from _of_queue(state, f"group/{case.number}/{case.retries}", "has a group that is held", reason)
 
 
 def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:

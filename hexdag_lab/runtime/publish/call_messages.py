@@ -53,15 +53,17 @@ def earlier_keys(cases: CaseList, call: ProposedCall, most: int) -> list[str]:
     return [*reversed(earlier), *received][-most:]
 
 
-def message_text(case: Case, call: ProposedCall) -> MessageText:
-    """Return a case of a call's group, as far as the table of cases would show it."""
+def message_text(case: Case, call: ProposedCall | None = None) -> MessageText:
+    """Return a case of a group, as far as the table of cases would show it. A private `call` hides it too."""
     terms = queue_of(case._run).terms
-    if call.is_private or case._is_private(terms.source) or case._is_private(case.stages[0]):
+    is_call_private = call is not None and call.is_private
+    if is_call_private or case._is_private(terms.source) or case._is_private(case.stages[0]):
         return MessageText(why_hidden="hidden by preview=False")
     try:
         kept = case.row.value
         if kept is not None and kept.size > MAX_SIZE:
-            return MessageText(why_hidden=f"too large to show ({size(kept.size)}); call.messages has it")
+            where = "case.value" if call is None else "call.messages"
+            return MessageText(why_hidden=f"too large to show ({size(kept.size)}); {where} has it")
         value = case.value
     except Exception as error:  # loading runs the code of any class, which this process may lack
         return MessageText(why_hidden=f"not readable here: {shown_text(str(error))}")

@@ -17,6 +17,7 @@ from hexdag_lab.core.machine.explain.stage_progress import case_counts, describe
 from hexdag_lab.core.machine.queues.archive import with_only
 from hexdag_lab.core.machine.queues.groups import case_ahead
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, describe_unhandled_messages
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import receives_in
 from hexdag_lab.core.runs.cases import CaseRecord as CaseRow
@@ -159,6 +160,31 @@ class Case:
         columns = () if self.received_by else queue_of(self._run).tests  # a message is tested with its receiver
         return {column.test.name: check for column in columns if (check := column.check_of(self._row.number))}
 
+    @property
+    def status(self) -> str:
+        """Its state in words, such as "listening in solve" or "waiting behind T1/1".
+
+        :meta private:"""
+        if self.received_by:
+            return f"received by {self.received_by}"
+        if self.behind:
+            return f"{self.state} behind {self.behind}"
+        return f"{self.state} in {self.stage}" if self.stage else self.state
+
+    @property
+    def warnings(self) -> list[str]:
+        """Why it is flagged, which messages it leaves unhandled, and whether it holds its group.
+
+        :meta private:"""
+        warnings = []
+        if unhandled := describe_unhandled_messages(self.row):
+            warnings.append(unhandled)
+        if self.is_flagged and not (unhandled and self.state == "done"):
+            warnings.append(f"This key came again with another value, which was not handled. {FLAG_ADVICE}")
+        if self.state == "failed" and self.group:
+            warnings.append("It holds its group until it is retried or cancelled.")
+        return warnings
+
     def review_cells(self) -> dict[str, str]:
         """Its rating and its tests as text, by column, without secrets.
 
@@ -223,7 +249,7 @@ class Case:
 
     def _matches(self, search: str) -> bool:
         """Only what screens show is searched, so that a search cannot spell out a secret."""
-        if search in self.key.casefold() or search in (self.error or "").casefold():
+        if any(search in text.casefold() for text in (self.key, shown_text(self.group or ""), self.error or "")):
             return True
         row = self.row
         if not any(_may_contain(kept, search) for kept in (row.value, *(end.value for end in row.results.values()))):
@@ -231,10 +257,9 @@ class Case:
         return any(search in text.casefold() for text in (self.value_text, *self.result_texts.values()))
 
     def __repr__(self) -> str:
-        where = f" in {self.stage}" if self.stage else ""
         version = f", v{self.version}" if self.version else ""
         error = f": {self.error}" if self.state == "failed" else ""
-        return safe_line(f"<Case {self.key}: {self.state}{where}{version}{error}>")
+        return safe_line(f"<Case {self.key}: {self.status}{version}{error}>")
 
 
 def _may_contain(ref: ValueRef | None, search: str) -> bool:
@@ -321,7 +346,7 @@ class CaseList(Mapping[str, Case]):
 
         Args:
             only: A state, "flagged", "good", "bad", "rated", "unrated" or "fails_test".
-            search: A text in the key, the value, a result or the error, in upper or lower case.
+            search: A text in the key, the group, the value, a result or the error, in upper or lower case.
             start: How many of them to skip.
             size: The most that are returned.
         """
@@ -369,12 +394,15 @@ class CaseList(Mapping[str, Case]):
 
         The fields of values and results also get columns of their own, such as "triage.category". So does each test,
         and once a case is rated, there are rating, note, expect and rated_by. If a cost is only an upper bound, the
-        column is_estimate marks it.
+        column is_estimate marks it. A queue with groups also has group and received_by.
         """
         cases = list(self.values())
         columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
         if any(case.is_estimate for case in cases):
             columns["is_estimate"] = [case.is_estimate for case in cases]
+        if self._queue.terms.group:
+            columns["group"] = [case.group for case in cases]
+            columns["received_by"] = [case.received_by for case in cases]
         columns["error"] = [case.error for case in cases]
         columns["flagged"] = [case.is_flagged for case in cases]
         columns["value"] = [case.value for case in cases]

@@ -7,8 +7,10 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.machine.steps.record import StepState
+from hexdag_lab.core.base.wording import duration, span
+from hexdag_lab.core.machine.steps.record import StepEntry, StepState
 from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.core.runs.steps import call_text
 
 from .call_list import ModelCall
@@ -16,13 +18,13 @@ from .call_list import ModelCall
 
 @dataclass(frozen=True, kw_only=True)
 class RecordedStep:
-    """A model call, a tool call or a question of a node or an item.
+    """A model call, a tool call, a question or a call of `ctx.receive`, of a node or an item.
 
     Attributes:
         item: In a map, the position of the item, or its key in a dict.
         name: That of the model or the tool, or the text of the question.
         arguments: Those of a tool by name, with secrets masked. A question has its "text" and its "options".
-        result: That of the tool, or the answer of the model or of people.
+        result: That of the tool, the answer of the model or of people, or the received message.
         error: What it has raised, or why it was rejected; None if neither.
         replayed: Whether it got a recorded result.
         cost: Dollars; None if the price is unknown.
@@ -45,11 +47,12 @@ class RecordedStep:
             approver has corrected it, or it got the result of an earlier call.
         corrected_by: Who has corrected its arguments; empty if nobody has.
         changing: The fields of `injected` that have differed twice from its requests, so that no yes covers them.
+        message: For a receive, the key of the case that it has got; empty if none came.
     """
 
     node: str
     item: Any
-    kind: Literal["model", "tool", "question"]
+    kind: Literal["model", "tool", "question", "receive"]
     name: str
     arguments: dict[str, Any]
     result: Any = None
@@ -74,6 +77,7 @@ class RecordedStep:
     corrected_by: str = ""
     changing: tuple[str, ...] = ()
     is_sent: bool = False
+    message: str = ""
 
     @property
     def is_estimate(self) -> bool:
@@ -90,10 +94,27 @@ class RecordedStep:
             return safe_line(f"request {self.name} · refused in this dry run")
         if self.is_sent:
             return safe_line(f"request {self.name} · really sent in this dry run")
-        parts = [self.name]
-        if self.kind == "tool":
-            is_hidden = self.why_no_text and not self.arguments
-            parts = [call_text(self.name, "" if is_hidden else json.dumps(self.arguments))]
+        text = " · ".join([self.title, *self.remarks])
+        return safe_line(text if self.kind == "receive" else f"{self.kind} {text}")
+
+    @property
+    def title(self) -> str:
+        """Its name, with the arguments of a tool.
+
+        :meta private:"""
+        if self.kind != "tool":
+            return self.name
+        is_hidden = self.why_no_text and not self.arguments
+        return call_text(self.name, "" if is_hidden else json.dumps(self.arguments))
+
+    @property
+    def remarks(self) -> list[str]:
+        """Short facts, such as "approved by dana".
+
+        :meta private:"""
+        parts: list[str] = []
+        if self.kind == "receive":
+            parts.append(self.message or "no message")
         if self.state != "done":
             parts.append(self.state)
         if self.is_planned:
@@ -109,10 +130,22 @@ class RecordedStep:
         if self.approved_by:
             verb = "answered" if self.kind == "question" else "approved"
             parts.append(f"{verb} by {', '.join(self.approved_by)}")
-        return safe_line(f"{self.kind} {' · '.join(parts)}")
+        return parts
 
     def __repr__(self) -> str:
         return safe_line(f"<RecordedStep {self.caller}: {self}>")
+
+
+def describe_receive(entry: StepEntry) -> str:
+    """Return "received after 2 days", or "no message within 3 days"."""
+    intent = entry.intent
+    if not intent.message:
+        if not intent.seconds:
+            return "no message"
+        limit = span(intent.seconds) if intent.seconds < 2 * DAY else f"{intent.seconds / DAY:g} days"
+        return f"no message within {limit}"
+    waited = 0.0 if entry.outcome is None else entry.outcome.seconds
+    return f"received after {duration(waited)}" if waited >= 1 else "received"
 
 
 def proposed_step(call: ProposedCall) -> RecordedStep:

@@ -9,7 +9,9 @@ from functools import cached_property
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
+from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
+from hexdag_lab.core.machine.queues.table import graph_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import StepEntry, actions_that_ran
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
@@ -20,6 +22,7 @@ from hexdag_lab.core.runs.value import DATA_CODECS
 
 from .call_list import CallList, ModelCall, WhyHidden
 from .case_passes import CasePasses, was_stage
+from .item_cells import shown_text
 from .item_list import ReadBatch
 from .latest_passes import LatestPasses, PassEntry, entries_in
 from .step_list import RecordedStep
@@ -94,12 +97,41 @@ class StepReader:
             return _model_step(self._known(self._calls.call_of(entry)))
         if isinstance(entry, Question):
             return _question_step(entry, self._why_no_text(entry.node, self._state.version, is_private=False))
+        if entry.intent.kind == "receive":
+            return self._receive(entry)
         if entry.intent.kind != "question":
             return self._tool(entry)
         why = self._why_no_text(entry.node, entry.version, is_private=entry.intent.is_private)
         step = _question_step(self._state.questions[entry.request], why)
         state = "dropped" if entry.state == "dropped" else step.state
         return replace(step, id=entry.id, item=entry.intent.place.item, replayed=entry.is_replay, state=state)
+
+    def _receive(self, entry: StepEntry) -> RecordedStep:
+        """A message is the value of a case, so it is also as private as the first stage, which stands for an input."""
+        intent = entry.intent
+        first_stage = graph_of(self._state, entry.version).stages[0]
+        why = self._why_no_text(entry.node, entry.version, is_private=intent.is_private)
+        why = why or self._why_no_text(first_stage, entry.version, is_private=False)
+        step = RecordedStep(
+            node=entry.node,
+            item=intent.place.item,
+            kind="receive",
+            name=intent.name,
+            arguments={} if intent.seconds is None else {"seconds": intent.seconds},
+            replayed=entry.is_replay,
+            seconds=0.0 if entry.outcome is None or entry.is_replay else entry.outcome.seconds,
+            id=entry.id,
+            why_no_text=why if intent.message else "",
+            message=intent.message,
+        )
+        if why or not intent.message or entry.outcome is None or entry.outcome.value is None:
+            return step
+        if not self._previews:
+            return self._with_result(step, entry.outcome)
+        kept = entry.outcome.value
+        if kept.inline is None or kept.codec not in DATA_CODECS:
+            return replace(step, result=f"<a value of {size(kept.size)}>")
+        return replace(step, result=shown_text(self._read(kept)))
 
     def _why_no_text(self, node: str, version: int, *, is_private: bool) -> str:
         """A step is as private as a model call in its place."""

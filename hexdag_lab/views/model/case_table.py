@@ -12,7 +12,8 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import short_cost, shortened, spell_cost
-from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE
+from hexdag_lab.core.machine.queues.retries import refusal_to_retry
+from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.runs.ratings import CaseCheck
 from hexdag_lab.runtime.publish.cases import MAX_SHOWN as MAX_LOADED
 from hexdag_lab.runtime.publish.cases import Case, CaseList
@@ -22,6 +23,7 @@ from hexdag_lab.runtime.publish.shown_cases import shown_actions, shown_results,
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 
 from .case_rating import rating_data
+from .group_thread import group_thread
 from .item_data import CaseCheckLine, CaseStage, ItemColumn, ItemFailure, ItemQuery, ItemTableRow, OpenedItem
 from .item_fields import MAX_CELL, cell_text, opened_fields
 from .item_table import column_id, csv_cell, exported_cell, masked_cell
@@ -48,6 +50,7 @@ _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 def case_row(case: Case) -> ItemTableRow:
     cells = {
         "stage": _progress(case),
+        "group": cell_text(case.group or ""),
         "error": cell_text(case.error or ""),
         "actions": _actions(case),
         "cost": short_cost(case.cost, is_estimate=case.is_estimate) if case.cost else "",
@@ -92,9 +95,10 @@ def _check_lines(case: Case) -> list[CaseCheckLine]:
 
 def _progress(case: Case) -> str:
     signs = "".join(SIGNS.get(_state_in(case, stage), "○") for stage in case.stages)
-    where = f" in {case.stage}" if case.stage else ""
+    if case.received_by:
+        signs = "↳"
     flag = ", flagged" if case.is_flagged else ""
-    return f"{signs} {case.state}{where}{flag}"
+    return safe_line(f"{signs} {case.status}{flag}")
 
 
 def _fields(case: Case, max_fields: int | None, max_bytes: float = MAX_LOADED) -> dict[str, Any]:
@@ -139,6 +143,8 @@ def sort_value(case: Case, column: str) -> Any:
     """Return what a case is sorted by. A secret is masked first, or the order would give it away."""
     if column in ("key", "cost", "version", "error"):
         return getattr(case, column)
+    if column == "group":
+        return cell_text(case.group) if case.group else None
     if column.startswith(("rating", "note", "test.")):
         return _review_cells(case).get(column)
     if column == "age":
@@ -165,6 +171,8 @@ def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int, *, is_mas
     ids = dict.fromkeys(id_ for record in records.values() for id_ in record)
     fields = [id_ for part in ("value", "result") for id_ in ids if id_.partition(".")[0] == part]
     heads = ["key", "state", "stage", *fields, "error", "actions", "cost", "version", "flagged", "added_at"]
+    if "group" in ids:
+        heads.insert(1, "group")
     heads += [id_ for id_ in ids if id_ not in heads]  # the rating and the tests
     if records and not any(record["is_estimate"] for record in records.values()):
         heads.remove("is_estimate")
@@ -173,8 +181,12 @@ def case_csv_rows(cases: CaseList, keys: Sequence[str], max_size: int, *, is_mas
 
 
 def _csv_record(case: Case, *, is_masked: bool) -> dict[str, Any]:
+    group = {}
+    if queue_of(case._run).terms.group:
+        group = {"group": exported_cell(case.group, "group", is_masked=is_masked), "received_by": case.received_by}
     return {
         "key": case.key,
+        **group,
         "state": case.state,
         "stage": case.stage,
         **{id_: exported_cell(cell, id_, is_masked=is_masked) for id_, cell in _fields(case, None, inf).items()},
@@ -208,8 +220,12 @@ def saved_cases(cases: CaseList) -> dict[str, Any]:
     return {"total": len(cases), "rows": rows}
 
 
-def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[str, str]) -> list[ItemColumn]:
-    """Return the columns of a page. Of the results, only those of the selected stage are shown at first."""
+def case_columns(
+    rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[str, str], *, group: str = ""
+) -> list[ItemColumn]:
+    """Return the columns of a page. Of the results, only those of the selected stage are shown at first.
+
+    `group` is the field that names the groups, if the queue has any."""
     stage = query["node"]
     sort = query.get("sort", "")
     filled = dict.fromkeys(id_ for row in rows for id_, text in row["cells"].items() if text)
@@ -222,12 +238,15 @@ def case_columns(rows: Sequence[ItemTableRow], query: ItemQuery, tests: Mapping[
         return [id_ for id_ in below(prefix) if id_ in other_than_key][:MAX_SHOWN]
 
     other_than_key = {id_ for row in rows for id_, text in row["cells"].items() if text != row["key"]}
+    other_than_key.discard(f"value.{group}")
     shown = first_below("value") + first_below(f"result.{stage}")
     shown += [sort, "actions", "version", "rating"]
     reviews = {"rating": "rating", "note": "note"} | {f"test.{name}": label for name, label in tests.items()}
     if query.get("opened") is None:  # an opened case needs their room, and shows its own
         shown += ["error", "cost", "age", *reviews]
     columns = [ItemColumn(id="stage", head="stage", part="change", is_number=False, is_shown=True)]
+    if group:
+        columns.append(ItemColumn(id="group", head="group", part="item", is_number=False, is_shown=True))
     for id_ in below("value") + below("result"):
         head = id_.partition(".")[2] or id_
         columns.append(ItemColumn(id=id_, head=head, part="item", is_number=False, is_shown=id_ in shown))
@@ -245,7 +264,6 @@ def opened_case(case: Case) -> OpenedItem:
     state, row = case.run_state, case.row
     with_steps = {state.steps.entries[id_].node for id_ in row.steps}
     with_steps |= {state.ledger.entries[id_].source.node for id_ in row.calls if id_ in state.ledger.entries}
-    flag = f"This key came again with another value, which was not handled. {FLAG_ADVICE}"
     return {
         "position": row.number,
         "key": safe_line(case.key),
@@ -256,13 +274,17 @@ def opened_case(case: Case) -> OpenedItem:
         "has_steps": bool(with_steps),
         "old": None,
         "actions": [],
-        "warnings": [flag] if case.is_flagged else [],
+        "warnings": list(map(safe_line, case.warnings)),
         "case": {
             "key": case.key,
             "cost": spell_cost(case.cost, is_estimate=case.is_estimate) if case.cost else "",
-            "stages": [_stage(case, name, name in with_steps) for name in case.stages],
+            "stages": [] if case.received_by else [_stage(case, name, name in with_steps) for name in case.stages],
             "rating": rating_data(case),
             "checks": _check_lines(case),
+            "place": safe_line(case.status) if case.behind or case.received_by else "",
+            "is_received": case.received_by is not None,
+            "can_retry": case.state == "failed" or refusal_to_retry(case._run, case._row) is None,
+            "thread": group_thread(CaseList(case._run, case._reader), case.group) if case.group else None,
         },
     }
 

@@ -128,6 +128,6 @@ class ConversationPage:
         """Mark the steps to which the viewer can rewind. A result can be edited if it is plain data, or is missing."""
         steps = {step.id: step for step in reader.steps if step.recorded and not step.depth and not step.why_no_text}
         for data in self.turns.values():
-            if (step := steps.get(data["step_id"])) is not None:
+            if (step := steps.get(data["step_id"])) is not None and step.kind != "receive":
                 is_object = step.kind == "tool" and step.state == "done" and step.id not in reader.values
                 data["rewind"] = "afresh" if step.kind == "model" or is_object else "edit"

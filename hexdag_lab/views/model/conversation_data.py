@@ -46,7 +46,7 @@ class TurnData(TypedDict):
         vote: A call that waits for a decision. `question` is an open one, as its card has it.
     """
 
-    role: Literal["speaker", "system", "user", "model", "tool", "action", "question"]
+    role: Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive"]
     name: str
     text: str
     thinking: str

@@ -170,14 +170,40 @@ class CaseCheckLine(TypedDict):
     passed: bool | None
 
 
+class ThreadEntry(TypedDict):
+    """`key` and `position` are those of its case. `until` is the deadline of one that listens."""
+
+    kind: Literal["message", "action", "wait", "listening", "end"]
+    at: float
+    key: str
+    position: int
+    stage: str
+    text: str
+    note: str
+    needs_attention: bool
+    until: float | None
+
+
+class GroupThread(TypedDict):
+    """If `is_cut`, the group has more than these entries."""
+
+    group: str
+    entries: list[ThreadEntry]
+    is_cut: bool
+
+
 class OpenedCase(TypedDict):
-    """`key` is exact, for requests."""
+    """`key` is exact, for requests. `place` says whom it waits behind, or who has received it."""
 
     key: str
     cost: str
     stages: list[CaseStage]
     rating: CaseRatingData
     checks: list[CaseCheckLine]
+    place: str
+    is_received: bool
+    can_retry: bool
+    thread: GroupThread | None
 
 
 class OpenedItem(TypedDict):

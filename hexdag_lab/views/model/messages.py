@@ -263,6 +263,13 @@ class DoCase(_Do):
     key: str
 
 
+class DoRetryListening(_Do):
+    """From the card of an applied change, move the cases that listen on older versions to the newest."""
+
+    act: Literal["retry_listening"]
+    proposal: str
+
+
 class DoRate(_Do):
     """Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is."""
 
@@ -417,6 +424,7 @@ DoMessage = (
     | DoTell
     | DoRetry
     | DoCase
+    | DoRetryListening
     | DoRate
     | DoRerun
     | DoStale

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
+from collections.abc import Iterator
 
 from hexdag_lab.core.base.speedups import last_answer
 from hexdag_lab.core.base.wording import counted
@@ -29,9 +30,8 @@ def queue_head(state: RunState) -> QueueHead:
     warnings = troubles(state)
     if queue.count("waiting"):
         warnings.append(why_no_case_begins(state))
-    if queue.changed and state.at < queue.changed_at + DAY:  # the table keeps its count
-        keys = counted(queue.changed, "flagged key")
-        warnings.append(f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}")
+    if state.at < queue.changed_at + DAY:  # the table keeps their count
+        warnings += _flag_warnings(queue)
     midnight = state.at // DAY * DAY  # in UTC, as for a daily budget
     today = [counted(_count_since(queue, midnight), "case"), money_today(state)]
     return {
@@ -41,6 +41,15 @@ def queue_head(state: RunState) -> QueueHead:
         "polled_at": queue.polls.read_at,
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
+
+
+def _flag_warnings(queue: QueueState) -> Iterator[str]:
+    unread = queue.flagged_for_messages
+    if queue.changed > unread:
+        keys = counted(queue.changed - unread, "flagged key")
+        yield f"{keys} came again with another value, which was not handled. {FLAG_ADVICE}"
+    if unread:
+        yield f"{counted(unread, 'flagged case')} ended without reading a received message. Open one to see which."
 
 
 def waiting_line(waiting: list[Proposal]) -> str:
@@ -74,7 +83,8 @@ def stage_counts(state: RunState) -> dict[str, list[str]]:
     words = {}
     for stage in stages:
         counts = Counter(case_counts(state, stage))
-        parts = [f"{counts[name]:,} {name}" for name in ("running", "asking", "waiting", "done") if counts[name]]
+        names = ("running", "asking", "listening", "waiting", "done")
+        parts = [f"{counts[name]:,} {name}" for name in names if counts[name]]
         words[stage] = [", ".join(parts) or "0 done"]
         if counts["failed"]:
             words[stage].append(f"{counts['failed']:,} failed")

@@ -32,6 +32,7 @@ from hexdag_lab.core.machine.explain.case_report import report_lines
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
 from hexdag_lab.core.machine.explain.outline import Outline
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
+from hexdag_lab.core.machine.queues.troubles import describe_held_groups
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import NodeState
@@ -123,6 +124,8 @@ def run(
     open_ = list(state.open_proposals())
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
     below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
+    if state.queue is not None and (held := describe_held_groups(state)):
+        below.append(Text(safe_line(held), "red"))
     if state.dry_run:
         below.append(Text(dry_run_note(state), "magenta"))
     if shown is not None:

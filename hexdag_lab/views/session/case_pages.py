@@ -44,7 +44,7 @@ class CasePages:
             "first": 0,
             "size": PAGE,
             "total": 0,
-            "columns": case_columns([], query, {}),
+            "columns": case_columns([], query, {}, group=queue.terms.group),
             "rows": [],
             "states": view.cases.counts,
             "tools": {},
@@ -77,7 +77,8 @@ class CasePages:
         table.update({"first": first, "total": page.total})
         self._rows = {case.key: self._row(view, case) for case in page.cases}
         table["rows"] = [row for _, row in self._rows.values()]
-        table["columns"] = case_columns(table["rows"], query, view.cases.test_labels)
+        group = queue_of(view.state).terms.group
+        table["columns"] = case_columns(table["rows"], query, view.cases.test_labels, group=group)
 
     def _page(self, view: RunView, query: ItemQuery, first: int) -> CasePage:
         wanted = self._selection.wanted
@@ -111,7 +112,8 @@ class CasePages:
         state = view.state
         row = queue_of(state).case(case.key)  # `case.row` would read the archive
         assert row is not None
-        made_of = state.version, row, case.rating, case.checks, [state.steps.entries[id_].state for id_ in row.steps]
+        steps = [state.steps.entries[id_].state for id_ in row.steps]
+        made_of = state.version, row, case.behind, case.rating, case.checks, steps
         known = self._rows.get(case.key)
         if known is not None and known[0] == made_of:
             return known

@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine.discussion.turns import repliers
+from hexdag_lab.core.machine.queues.groups import listening_on_older_versions
 from hexdag_lab.core.proposals.corrections import typed_value
 from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.proposals.tool_call import unread_call
@@ -346,8 +347,17 @@ def _steer_case(user: UserSession, run: Run, m: messages.DoCase) -> str:
     verb = m["verb"]
     if not isinstance(run, Queue) or verb not in ("retry", "cancel"):
         raise ValueError(f"{run.id} cannot be told to {verb} a case")
-    steer = run.retry if verb == "retry" else run.cancel
-    return user.act(f"{verb} a case", lambda by: steer(by=by, items=[str(m["key"])]))
+    items = [str(m["key"])]
+    if verb == "cancel":  # without Python's warning, since the opened case names its messages
+        return user.act("cancel a case", lambda by: run._cancel_cases(by, items))
+    return user.act("retry a case", lambda by: run.retry(by=by, items=items))
+
+
+def _retry_listening(user: UserSession, m: messages.DoRetryListening) -> str:
+    run = user.lab.open_run(run_of(str(m["proposal"])))
+    if not isinstance(run, Queue):
+        return f"{run.id} is no queue, so it has no cases to retry"
+    return user.act("retry cases", lambda by: run.retry(by=by, items=listening_on_older_versions(run.state)))
 
 
 def _rate(user: UserSession, run: Run, m: messages.DoRate) -> str:
@@ -507,7 +517,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "extend_study": _extend_study, "stop_experiment": _stop_experiment, "discard_experiment": _discard_experiment,
     "request_review": _request_review, "write_note": _write_note, "flag_experiment": _flag_experiment,
     "unflag_experiment": _unflag_experiment, "invite_agent": _invite_agent, "leave_out": _leave_out,
-    "answer_column": _answer_column, "rewind": _rewind,
+    "answer_column": _answer_column, "rewind": _rewind, "retry_listening": _retry_listening,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -26,6 +26,7 @@ export type ToServer =
   | DoTell
   | DoRetry
   | DoCase
+  | DoRetryListening
   | DoRate
   | DoRerun
   | DoStale
@@ -372,6 +373,15 @@ export interface DoCase {
   act: "case";
   verb: "retry" | "cancel";
   key: string;
+}
+/**
+ * From the card of an applied change, move the cases that listen on older versions to the newest.
+ */
+export interface DoRetryListening {
+  t: "do";
+  n: number;
+  act: "retry_listening";
+  proposal: string;
 }
 /**
  * Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is.
@@ -855,7 +865,7 @@ export interface OldItem {
   has_conversation: boolean;
 }
 /**
- * `key` is exact, for requests.
+ * `key` is exact, for requests. `place` says whom it waits behind, or who has received it.
  */
 export interface OpenedCase {
   key: string;
@@ -863,6 +873,10 @@ export interface OpenedCase {
   stages: CaseStage[];
   rating: CaseRatingData;
   checks: CaseCheckLine[];
+  place: string;
+  is_received: boolean;
+  can_retry: boolean;
+  thread: GroupThread | null;
 }
 /**
  * One case in one stage. `warning` is an error after which it went on.
@@ -906,6 +920,28 @@ export interface RatedField {
 export interface CaseCheckLine {
   text: string;
   passed: boolean | null;
+}
+/**
+ * If `is_cut`, the group has more than these entries.
+ */
+export interface GroupThread {
+  group: string;
+  entries: ThreadEntry[];
+  is_cut: boolean;
+}
+/**
+ * `key` and `position` are those of its case. `until` is the deadline of one that listens.
+ */
+export interface ThreadEntry {
+  kind: "message" | "action" | "wait" | "listening" | "end";
+  at: number;
+  key: string;
+  position: number;
+  stage: string;
+  text: string;
+  note: string;
+  needs_attention: boolean;
+  until: number | null;
 }
 /**
  * Answers `ItemQuery.csv`. Without a `text`, `remark` says why.
@@ -2281,7 +2317,7 @@ export interface ComparedStage {
  *     vote: A call that waits for a decision. `question` is an open one, as its card has it.
  */
 export interface TurnData {
-  role: "speaker" | "system" | "user" | "model" | "tool" | "action" | "question";
+  role: "speaker" | "system" | "user" | "model" | "tool" | "action" | "question" | "receive";
   name: string;
   text: string;
   thinking: string;

@@ -20,17 +20,21 @@ from typing import Any
 from tornado.http1connection import HTTP1Connection
 from tornado.web import RequestHandler, stream_request_body
 
-from hexdag_lab.core.base.errors import HexdagError, Refused, StoreUnavailable
+from hexdag_lab.core.base.errors import HexdagError, Refused, SchemaError, StoreUnavailable
+from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES
+from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab, Queue
 from hexdag_lab.lab.proposal import BallotOptions, ProposalHandle, Voted
 from hexdag_lab.runtime.publish.cases import Case
+from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.run_view import RunView, reader_of
+from hexdag_lab.serialization.case_keys import keyed_cases
 from hexdag_lab.views.model.call_messages import load_messages
 from hexdag_lab.views.model.decision import decision, expired
 from hexdag_lab.views.model.questions import question_card
@@ -50,7 +54,7 @@ def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
-    handlers |= {"/api/cases": _Cases, "/api/rate": _Rate}
+    handlers |= {"/api/cases": _Cases, "/api/add": _Add, "/api/retry": _Retry, "/api/rate": _Rate}
     return [(path, handler, given) for path, handler in handlers.items()]
 
 
@@ -264,12 +268,26 @@ class _QueueHandler(_JsonHandler):
 
     def case_data(self, case: Case) -> dict[str, Any]:
         data = {"key": case.key, "state": case.state, "version": case.version, "tests": case.tests}
+        if queue_of(case._run).terms.group:
+            group = case.group and shown_text(case.group)
+            data |= {"group": group, "behind": case.behind, "received_by": case.received_by}
         if (rating := case.rating) is None:
             return {**data, "rating": None}
         # A note may quote the case, which a program may not be allowed to read.
         cells = case.review_cells() if is_person(case._run, self.agent) else {}
         said = {"note": cells.get("note", ""), "expect": json.loads(cells.get("expect") or "{}")}
         return {**data, "rating": {"value": rating.value, "by": rating.by, **said}}
+
+    def read_fields(self, *names: str) -> dict[str, Any]:
+        """Return the body. A misspelled field is refused, since to ignore `done` or `items` would start cases."""
+        asked = json.loads(self.body)
+        if not isinstance(asked, dict):
+            raise TypeError("its body must be a JSON object")
+        if unknown := [name for name in asked if name not in names]:
+            raise TypeError(f"it has the field {brief(unknown[0])}, and takes only {', '.join(names)}")
+        if not isinstance(asked["queue"], str):
+            raise TypeError("queue must be the name of a queue")
+        return asked
 
     async def answer_with(self, work: Callable[[], dict[str, Any]], example: str) -> None:
         try:
@@ -296,6 +314,42 @@ class _Cases(_QueueHandler):
         asked = {name: self.get_query_argument(name) for name in self.request.query_arguments}
         page = self.open_queue(asked["queue"]).cases.page(only=asked.get("only", ""), start=int(asked.get("start", 0)))
         return {"cases": list(map(self.case_data, page.cases)), "total": page.total}
+
+
+class _Add(_QueueHandler):
+    async def post(self) -> None:
+        """Add cases as `Queue.add` does: an object by key, or with `key` a list of records. It is safe to repeat.
+
+        takes   `queue`, `cases`, `key`, `done`
+        gives   `added`, `flagged`, `left_out`"""
+        await self.answer_with(self._add, '{"queue": "desk", "cases": [{"id": 7, "text": "…"}], "key": "id"}')
+
+    def _add(self) -> dict[str, Any]:
+        asked = self.read_fields("queue", "cases", "key", "done")
+        queue = self.open_queue(asked["queue"])
+        try:
+            keys = list(keyed_cases(asked["cases"], asked.get("key")))
+            added = queue.add(asked["cases"], asked.get("key"), asked.get("done", False), by=self.agent)
+        except SchemaError as error:  # the sender's fault, so a 400
+            raise ValueError(str(error)) from None
+        cases = queue.cases
+        new = set(added)
+        others = [key for key in keys if key not in new]
+        flagged = [key for key in others if key in cases and cases[key].is_flagged]
+        return {"added": added, "flagged": flagged, "left_out": [key for key in others if key not in cases]}
+
+
+class _Retry(_QueueHandler):
+    async def post(self) -> None:
+        """Move the failed cases to the newest version. `items` chooses cases, also listening and cancelled ones.
+
+        takes   `queue`, `items`
+        gives   `retried`"""
+        await self.answer_with(self._retry, '{"queue": "desk", "items": ["T2"]}')
+
+    def _retry(self) -> dict[str, Any]:
+        asked = self.read_fields("queue", "items")
+        return {"retried": self.open_queue(asked["queue"]).retry(by=self.agent, items=asked.get("items"))}
 
 
 class _Rate(_QueueHandler):

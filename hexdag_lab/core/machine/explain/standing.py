@@ -21,6 +21,7 @@ from hexdag_lab.core.runs.plan import Plan, plan
 from hexdag_lab.core.runs.run import is_set_by_hand
 
 from .conversation import Remark, previous, requests_in, rivals, thread
+from .listeners import listening_notes
 from .needed import describe_weightless_owner, needed_for
 from .work import records_in
 
@@ -48,6 +49,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
+    notes += listening_notes(state, proposal)
     notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)
     if proposal.effect is not None and proposal.effect.not_undone and state.queue is None:

@@ -12,6 +12,7 @@ from itertools import islice
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.speedups import last_answer
+from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine.budget.budget_requests import paused
 from hexdag_lab.core.machine.execution.attempts import capable, cut_off
@@ -19,6 +20,7 @@ from hexdag_lab.core.machine.execution.concurrency import MAIN, at_work, is_seri
 from hexdag_lab.core.machine.execution.holds import held_by
 from hexdag_lab.core.machine.execution.readiness import current_wave
 from hexdag_lab.core.machine.model_calls.cost_guard import open_holds, why_held
+from hexdag_lab.core.machine.queues.groups import holding_cases
 from hexdag_lab.core.machine.queues.table import graph_of, is_stage, queue_of
 from hexdag_lab.core.machine.queues.troubles import describe_load_failures
 from hexdag_lab.core.machine.state import AgentHold, RunState
@@ -93,9 +95,24 @@ def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | N
         return f"waits for the end of an outage: {queue.outage.failure}"
     if obstacle := why_no_case_begins(state):
         return obstacle
-    if queue.count("waiting", "" if stage == graph.stages[0] else stage):
+    is_first = stage == graph.stages[0]
+    if queue.ready if is_first else queue.count("waiting", stage):
         return "its cases wait for their turn" if state.slots else "there are no workers yet"
-    return "waits for cases"
+    return _waits_in_groups(state, stage, is_first=is_first) or "waits for cases"
+
+
+def _waits_in_groups(state: RunState, stage: str, *, is_first: bool) -> str:
+    """It names no case, because agents read it who may not read cases."""
+    queue = queue_of(state)
+    parts = []
+    if listening := queue.count("listening", stage):
+        parts.append(f"{counted(listening, 'case')} {'listens' if listening == 1 else 'listen'} for a message")
+    if is_first and queue.behind:
+        verb = "waits" if queue.behind == 1 else "wait"
+        parts.append(f"{counted(queue.behind, 'case')} {verb} behind an earlier one of the same group")
+        if holding_cases(queue):
+            parts.append("a failed case holds its group until it is retried or cancelled")
+    return "; ".join(parts)
 
 
 def why_no_case_begins(state: RunState) -> str:

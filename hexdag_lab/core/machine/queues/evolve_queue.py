@@ -106,7 +106,7 @@ def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     queue = outages.after_end(queue_of(state), case)
     if e.state == "done" and case.unread_messages and not case.has_changed:
         case = case._replace(has_changed=True)
-        queue = queue._replace(changed=queue.changed + 1)
+        queue = queue._replace(changed=queue.changed + 1, changed_at=e.at)
     if e.state == "done":
         queue = queue._replace(recent_costs=(*queue.recent_costs, float(case.cost))[-RECENT_CASES:])
     return state._replace(queue=queue.with_cases([case]))

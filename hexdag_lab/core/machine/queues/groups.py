@@ -69,6 +69,21 @@ def later_cases(queue: QueueState, case: CaseRecord) -> Iterator[CaseRecord]:
         later = queue.case(later.previous)
 
 
+def holding_cases(queue: QueueState) -> list[CaseRecord]:
+    """Return the failed cases behind which others wait, the oldest first."""
+    failed = (queue.cases[key] for key in queue.holding)
+    holding = (case for case in failed if not case.is_behind and len(queue.lines[case.group]) > 1)
+    return sorted(holding, key=lambda case: case.number)
+
+
+def listening_on_older_versions(state: RunState) -> list[str]:
+    """Return the keys of the cases that listen, and that a retry would move to a newer version."""
+    queue = queue_of(state)
+    if not queue.count("listening"):
+        return []
+    return [case.key for case in queue.cases.values() if case.state == "listening" and case.version < state.version]
+
+
 def has_passed(state: RunState, due: int | None, now: float) -> bool:
     """Whether a deadline has passed. With a source node, that takes a poll since then: a reply may be waiting there."""
     return due is not None and due / 1000 <= silent_until(state, now)

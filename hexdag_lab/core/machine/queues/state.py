@@ -108,6 +108,7 @@ class QueueState(NamedTuple):
         lines: By group, the keys of its cases that are neither done nor cancelled, the oldest first.
         latest: By group, the key of its newest case.
         deadlines: The cases that listen, by the deadlines of their listeners. Only its first entry is sure to hold.
+        holding: The keys of the failed cases that are in a group, and so hold it.
     """
 
     terms: QueueTerms
@@ -135,6 +136,7 @@ class QueueState(NamedTuple):
     lines: LayeredMap[tuple[str, ...]] = LayeredMap({})
     latest: LayeredMap[str] = LayeredMap({})
     deadlines: Heap = None
+    holding: frozenset[str] = frozenset()
 
     @property
     def total(self) -> int:
@@ -159,6 +161,11 @@ class QueueState(NamedTuple):
     def received(self) -> int:
         """The number of done cases that others have taken as messages."""
         return self.counts.get("received ", 0)
+
+    @property
+    def flagged_for_messages(self) -> int:
+        """The number of done cases that have not read one of their messages again."""
+        return self.counts.get("unread ", 0)
 
     @property
     def first_deadline(self) -> int | None:
@@ -238,6 +245,8 @@ class QueueState(NamedTuple):
         queue = self
         if self.terms.group:
             queue, rows = self._with_lines(rows)
+            failed = (key for key, case in rows.items() if case.state == "failed" and case.group)
+            queue = queue._replace(holding=self.holding.difference(rows).union(failed))
         counts = Counter(dict(self.counts.items()))
         fresh = []
         deadlines = []
@@ -327,6 +336,8 @@ def _counted_as(case: CaseRecord) -> Iterator[str]:
         yield "behind "
     if case.received_by:
         yield "received "
+    if case.receives and case.state == "done" and case.unread_messages:
+        yield "unread "
     if case.stage:
         yield f"{case.state} {case.stage}"
     for stage, result in case.results.items():

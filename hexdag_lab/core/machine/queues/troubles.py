@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 
+from .groups import holding_cases
 from .leases import waiting_versions
 from .state import LoadFailure
 from .table import graph_of, queue_of
 
+MAX_NAMED = 3  #: cases in a sentence
+MAX_MESSAGES = 20  #: that are named as not handled
 FLAG_ADVICE = (
     "If each message is a case of its own, put the message's id into the key, "
     "and first add the handled ones under their new keys with done=True (--done in a terminal)."
@@ -16,7 +21,36 @@ FLAG_ADVICE = (
 
 
 def troubles(state: RunState) -> list[str]:
-    return list(filter(None, (describe_failed_poll(state), describe_outage(state))))
+    return list(filter(None, (describe_failed_poll(state), describe_outage(state), describe_held_groups(state))))
+
+
+def describe_held_groups(state: RunState) -> str:
+    queue = queue_of(state)
+    holding = holding_cases(queue)
+    if not holding or state.resting:
+        return ""
+    keys = first_few([case.key for case in holding], MAX_NAMED)
+    behind = sum(len(queue.lines[case.group]) - 1 for case in holding)
+    waiting = f"{counted(behind, 'case')} {'waits' if behind == 1 else 'wait'} behind"
+    if len(holding) == 1:
+        return f"Case {keys} has failed, and holds its group until it is retried or cancelled; {waiting} it"
+    return f"Cases {keys} have failed, and each holds its group until it is retried or cancelled; {waiting} them"
+
+
+def describe_unhandled_messages(case: CaseRecord) -> str:
+    """Name the messages that a case has taken and will not handle, because it was cancelled or has skipped them."""
+    if case.state == "cancelled":
+        keys = [each.message for each in case.receives if each.message]
+        problem = "was cancelled after it had received"
+    elif case.state == "done":
+        keys = list(case.unread_messages)
+        problem = "was run again, and has ended without reading"
+    else:
+        return ""
+    if not keys:
+        return ""
+    advice = "A received message starts no case; to have it handled, add it under a new key."
+    return f"Case {case.key} {problem} {first_few(keys, MAX_MESSAGES)}. {advice}"
 
 
 def failed_shared_nodes(state: RunState) -> list[str]:

@@ -13,7 +13,7 @@ from hexdag_lab.core.base.safe_text import safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 
-TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question"]
+TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive"]
 
 MAX_LINES = 24  #: of a message, unless all is asked for
 MAX_RESULT_LINES = 3
@@ -26,7 +26,7 @@ class ConversationTurn:
     """A message, a tool call or a question; or the place where another speaker takes over.
 
     Attributes:
-        role: "user", "model", "tool", "action", "question", "speaker", or "system" for a later instruction.
+        role: "user", "model", "tool", "action", "question", "receive", "speaker", or "system" for an instruction.
         name: That of the tool or the speaker.
         text: The message or the question. A speaker has its system prompt, where it first speaks.
         thinking: What the model has thought first, as far as the provider shows it.

@@ -15,10 +15,11 @@ from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.formats.format import ModelAnswer
 from hexdag_lab.runtime.publish.call_list import ModelCall
 from hexdag_lab.runtime.publish.case_passes import was_stage
+from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.item_list import ItemReader, ReadBatch
 from hexdag_lab.runtime.publish.replay_notes import end_in_scope
 from hexdag_lab.runtime.publish.run_view import RunView, case_view, preview_in, why_no_text
-from hexdag_lab.runtime.publish.step_list import RecordedStep
+from hexdag_lab.runtime.publish.step_list import RecordedStep, describe_receive
 from hexdag_lab.runtime.publish.step_reader import StepReader
 from hexdag_lab.runtime.publish.trial_reader import TrialReader
 
@@ -132,6 +133,11 @@ class ConversationReader:
                 transcript.add_call(index, step, self.state.ledger.entries[step.id].receipt, content)
             elif step.kind == "question":
                 transcript.add_question(index, step, None if step.result is None else result_text(step.result))
+            elif step.kind == "receive":
+                outcome = describe_receive(self.state.steps.entries[step.id])
+                is_read = bool(step.message) and self._has_value(view, step)
+                message = shown_text(self.values[step.id]) if is_read else step.result
+                transcript.add_receive(index, step, outcome, message)
             elif self._has_value(view, step):
                 transcript.add_tool(index, step, result_text(self.values[step.id]))
             else:

@@ -274,6 +274,12 @@ class Transcript:
         best = max(waiting, key=likeness, default=None)
         return best if best is not None and any(likeness(best)[:2]) else None
 
+    def add_receive(self, index: int, step: RecordedStep, outcome: str, message: str | None) -> None:
+        text = f"{step.message} {outcome}".lstrip()
+        turn = ConversationTurn(role="receive", text=text, result=message)
+        _describe(turn, index, step)
+        self._add(turn)
+
     def add_question(self, index: int, step: RecordedStep, answer: str | None) -> None:
         turn = ConversationTurn(role="question", text=step.name, result=answer)
         _describe(turn, index, step)

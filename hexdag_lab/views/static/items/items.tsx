@@ -12,6 +12,7 @@ import { type Ask, Grid, nounOf, tableOf, useStep } from "./grid.tsx";
 import { CaseRating, rateByKey } from "./rating.tsx";
 import { CaseButtons, Stages } from "./stages.tsx";
 import { STATES, StateSign } from "./states.tsx";
+import { Thread } from "./thread.tsx";
 import { Toolbar } from "./toolbar.tsx";
 
 export type ItemParts = Pick<ShownParts, "item_table" | "opened_item" | "items_csv">;
@@ -84,6 +85,7 @@ function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) 
             page={page}
             close={close}
             next={next}
+            open={(opened) => ask({ opened })}
             acts={acts}
           />
         )}
@@ -92,12 +94,20 @@ function ItemsOfMap({ page, parts, go, acts }: Props & { page: ItemTablePage }) 
   );
 }
 
-type OpenedProps = { of: OpenedItem; page: ItemTablePage; close: () => void; next: () => void; acts: Acts | undefined };
+type OpenedProps = {
+  of: OpenedItem;
+  page: ItemTablePage;
+  close: () => void;
+  next: () => void;
+  open: (position: number) => void;
+  acts: Acts | undefined;
+};
 
-function Opened({ of, page, close, next, acts }: OpenedProps) {
+function Opened({ of, page, close, next, open, acts }: OpenedProps) {
   const title = `${of.case ? "Case" : "Item"} ${of.key}`;
-  const isUnderWay = ["waiting", "running", "asking"].includes(of.state); // then its decision needs the room
+  const isUnderWay = ["waiting", "running", "asking", "listening"].includes(of.state); // then its decision needs the room
   const showsRating = !isUnderWay || Boolean(of.case?.rating.value) || of.case?.rating.is_offered;
+  const status = of.case?.place ? of.case.place : STATES[of.state]?.word;
   const hasChanged = of.result.some(({ before }) => before !== null);
   const heading = hasChanged ? `Result, changed since v${page.changed?.version}` : "Result";
   const subject = of.old?.has_conversation ? { item: of.old.position, version: of.old.version } : { item: of.position };
@@ -108,7 +118,7 @@ function Opened({ of, page, close, next, acts }: OpenedProps) {
       <div class="item-title">
         <b>{title}</b>
         <StateSign state={of.state} />
-        <span class="dim">{[STATES[of.state]?.word, of.case?.cost].filter(Boolean).join(" · ")}</span>
+        <span class="dim">{[status, of.case?.cost].filter(Boolean).join(" · ")}</span>
         <button type="button" class="link" onClick={close}>
           Close
         </button>
@@ -119,13 +129,16 @@ function Opened({ of, page, close, next, acts }: OpenedProps) {
       {of.actions.map((action) => (
         <ActionOfItem {...action} />
       ))}
+      {of.case?.thread && <Thread of={of.case.thread} opened={of.position} open={open} />}
       <Fields of={of.item} most={of.has_steps ? MAX_BEGINNING : undefined} />
       {of.failure && <Failure {...of.failure} />}
       {of.result.length > 0 && <h4>{of.old ? `Old result, from v${of.old.version}` : heading}</h4>}
       <div data-old={of.old?.version}>
         <Fields of={of.result} />
       </div>
-      {of.case && showsRating && <CaseRating of={of.case} item={of.item} acts={acts} next={next} />}
+      {of.case && showsRating && !of.case.is_received && (
+        <CaseRating of={of.case} item={of.item} acts={acts} next={next} />
+      )}
       {of.case && acts && <CaseButtons of={of.case} state={of.state} acts={acts} />}
       {of.case ? (
         <Stages of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />

@@ -30,15 +30,16 @@ export function Stages({ of, run, hasSteps, shownAbove }: Props) {
 export function CaseButtons({ of, state, acts }: { of: OpenedCase; state: string; acts: Acts }) {
   const { said, send } = useAction(acts);
   const steer = (verb: DoCase["verb"]) => void send({ act: "case", verb, key: of.key });
-  if (state === "done" || state === "cancelled") return null;
+  const hasEnded = state === "done" || state === "cancelled";
+  if (hasEnded && !of.can_retry) return null;
   return (
     <div class="case-buttons">
-      {state === "failed" && (
+      {of.can_retry && (
         <button type="button" onClick={() => steer("retry")}>
           Retry on the newest version
         </button>
       )}
-      <Twice label="Cancel this case" again="Cancel it for good?" act={() => steer("cancel")} />
+      {!hasEnded && <Twice label="Cancel this case" again="Cancel it for good?" act={() => steer("cancel")} />}
       <Said text={said} />
     </div>
   );

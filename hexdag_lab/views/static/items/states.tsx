@@ -2,6 +2,7 @@
 
 export const STATES: Record<string, { sign: string; word: string }> = {
   asking: { sign: "◔", word: "Waits for a decision" },
+  listening: { sign: "◌", word: "Listening" },
   failed: { sign: "✕", word: "Failed" },
   rescued: { sign: "↩", word: "Rescued" },
   running: { sign: "▶", word: "Running" },

@@ -2,8 +2,25 @@
 
 import { TriangleAlert } from "lucide-preact";
 import type { CardData } from "../messages.d.ts";
+import type { CardActs } from "../pages/actions.d.ts";
+import { Said } from "./controls.tsx";
+import { useAction } from "./hooks.ts";
 
-export const Alerts = ({ card }: { card: CardData }) => (
+type Props = { card: CardData; acts?: CardActs | undefined };
+
+function RetryListening({ card, acts }: { card: CardData; acts: CardActs }) {
+  const { said, send } = useAction(acts);
+  return (
+    <p>
+      <button type="button" onClick={() => void send({ act: "retry_listening", proposal: card.id })}>
+        Retry on the newest version
+      </button>
+      <Said text={said} />
+    </p>
+  );
+}
+
+export const Alerts = ({ card, acts }: Props) => (
   <>
     {card.alerts.map(({ kind, tone, headline, details }) => (
       <section key={kind} class={`card-alert is-${tone}`} data-alert={kind}>
@@ -13,6 +30,7 @@ export const Alerts = ({ card }: { card: CardData }) => (
           {details.map((detail) => (
             <p key={detail}>{detail}</p>
           ))}
+          {kind === "listening" && acts && <RetryListening card={card} acts={acts} />}
         </div>
       </section>
     ))}

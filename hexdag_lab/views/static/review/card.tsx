@@ -189,6 +189,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
       <summary>
         <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> · <span>{card.heading}</span>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
+        {card.alerts.map(({ kind, headline }) => kind === "listening" && <small class="warn"> {headline}</small>)}
         <Sides card={card} />
         <Unjudged card={card} />
         <Answer card={card} deciding={deciding} />
@@ -198,7 +199,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
         {card.why && card.decided_by !== "checks" && ` · ${card.why}`}
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
-      <Alerts card={card} />
+      <Alerts card={card} acts={acts} />
       {opened && <Tested card={card} acts={acts} />}
       <OfStudy card={card} />
       <Notes texts={card.thread} tone="dim" />

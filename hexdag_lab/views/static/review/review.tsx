@@ -73,7 +73,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
       <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
         <Heading card={card} data={data} to={to} />
         <div class="panels">
-          <Alerts card={card} />
+          <Alerts card={card} acts={acts} />
           <Scores card={card} />
           {data.choices && <Choices of={data.choices} proposal={card.id} acts={actAndFollow} />}
           <Advice card={card} />
