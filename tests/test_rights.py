@@ -43,6 +43,7 @@ ACTED = (
     ev.RunClosed,
     ev.ResultsPruned,
     ev.CasesAdded,
+    ev.CaseRetried,
     ev.CaseEnded,
     ev.CaseRated,
 )
@@ -188,8 +189,10 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
-        elif verb in ("add", "case", "cases", "test", "/api/test", "rate", "/api/rate", "/api/cases"):
+        elif verb in ("add", "case", "cases", "test", "/api/test", "rate", "/api/rate", "/api/cases", "/api/add"):
             run = busy_queue(lab, verb)
+        elif verb in ("retry_listening", "/api/retry"):
+            run = listening_queue(lab)
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -223,6 +226,17 @@ def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
     run.wait(30)
     run.pause()
     run.add({"T1": "waits"})
+    return run
+
+
+def listening_queue(lab: hx.Lab) -> hx.Queue:
+    """The case T1 listens on the version before r/p1."""
+    listen = hx.NodeSpec("listen", lambda ticket, seconds=600: hx.context().receive(seconds), each="tickets")
+    run = lab.queue("r", hx.Dag.of(listen), group="ticket")
+    run.add({"T1": {"ticket": "A"}})
+    run.wait(30)
+    run.set_params("listen", {"seconds": 900}, by="bot").vote("dana", "approve")
+    until(lambda: run.state.version == 2)
     return run
 
 
@@ -264,6 +278,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "answer": [ANSWER],
     "rate": [{"key": "T0", "value": "good"}],
     "case": [{"verb": "cancel", "key": "T1"}],
+    "retry_listening": [{"proposal": "r/p1"}],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
     "stop_study": [{"study": "r~s1"}],
     "extend_study": [{"study": "r~s1", "experiments": 5, "seconds": 0}],
@@ -279,6 +294,8 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
 }
 OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER], "/api/test": [{"proposal": "r/p1"}]}
 OVER_HTTP["/api/rate"] = [{"queue": "r", "key": "T0", "rating": "bad"}]
+OVER_HTTP["/api/add"] = [{"queue": "r", "cases": {"T2": "hello"}}]
+OVER_HTTP["/api/retry"] = [{"queue": "r", "items": ["T1"]}]
 OVER_MCP: dict[str, list[Any]] = {
     "node": [("fit",)],
     "why": [("fit",)],
