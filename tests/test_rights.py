@@ -141,6 +141,8 @@ def score(fit: int) -> int:
     return fit
 
 
+ON_A_QUEUE = ("add", "case", "cases", "test", "rate", "retry_listening")
+ON_A_QUEUE += ("/api/test", "/api/rate", "/api/cases", "/api/add", "/api/retry")
 IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
 IN_A_STUDY += ("extend-study", "extend_study", "stop-experiment", "stop_experiment", "discard", "discard_experiment")
 IN_A_STUDY += ("note", "write_note", "flag", "flag_experiment", "invite", "invite_agent")
@@ -189,10 +191,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
             run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
             run.wait(30)
-        elif verb in ("add", "case", "cases", "test", "/api/test", "rate", "/api/rate", "/api/cases", "/api/add"):
+        elif verb in ON_A_QUEUE:
             run = busy_queue(lab, verb)
-        elif verb in ("retry_listening", "/api/retry"):
-            run = listening_queue(lab)
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -216,6 +216,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
 
 
 def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
+    if verb in ("retry_listening", "/api/retry"):
+        return listening_queue(lab)
     run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket, times=1: ticket * times, each="tickets")))
     if verb in ("test", "/api/test"):
         run.add({"T1": "done"})

@@ -36,5 +36,6 @@ def older_listeners(state: RunState) -> Alert | None:
         return None
     where = "listens on an older version" if count == 1 else "listen on older versions"
     command = shlex.join(["hexdag-lab", "cases", state.run, "--retry-listening"])
-    details = [f"`{command}` moves {'it' if count == 1 else 'them'} to v{state.version}; recorded actions are replayed."]
+    them = "it" if count == 1 else "them"
+    details = [f"`{command}` moves {them} to v{state.version}; recorded actions are replayed."]
     return Alert(kind="listening", tone="warn", headline=f"{counted(count, 'case')} {where}", details=details)
