@@ -283,7 +283,8 @@ def opened_case(case: Case) -> OpenedItem:
             "checks": _check_lines(case),
             "place": safe_line(case.status) if case.behind or case.received_by else "",
             "is_received": case.received_by is not None,
-            "can_retry": case.state == "failed" or refusal_to_retry(case._run, case._row) is None,
+            # An archived case looks like any other, and a click says why it is too late.
+            "can_retry": case.state == "failed" or refusal_to_retry(case._run, row) is None,
             "thread": group_thread(CaseList(case._run, case._reader), case.group) if case.group else None,
         },
     }
