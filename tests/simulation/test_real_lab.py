@@ -5,7 +5,7 @@ A failure lists what the user did, below the call that plays it again.
 
 import pytest
 
-from hexdag_lab.core.machine.queues import commands
+from hexdag_lab.core.machine.queues import commands, requests
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.machine.steps.tool_calls import AnnouncedCall
@@ -13,6 +13,7 @@ from hexdag_lab.core.runs.dry_run import DryRun
 from hexdag_lab.runtime.leader import archiving
 from tests.depth import either
 from tests.simulation.real_lab.bank import Outage
+from tests.simulation.real_lab.group_machine import GroupMachine
 from tests.simulation.real_lab.machine import Machine
 from tests.simulation.real_lab.oracle import Violation
 from tests.simulation.real_lab.queue_machine import PolledQueueMachine, QueueMachine
@@ -120,3 +121,23 @@ def test_the_oracle_notices_a_test_that_writes(monkeypatch):
     monkeypatch.setattr(DryRun, "allows", lambda *_: True)
     with pytest.raises(Violation, match=r"^test acts"):
         QueueMachine.play(0, [("try_unmarked_write", 0)])
+
+
+@pytest.mark.parametrize("seed", range(either(2, 100)))
+def test_each_message_starts_a_case_or_is_received_once_and_in_order(tiny_pages, seed):
+    moves = GroupMachine.draw(seed, 2 * MOVES)
+    try:
+        GroupMachine.play(seed, moves)
+    except Violation as violation:
+        raise GroupMachine.shrink(seed, moves, violation) from None
+
+
+@pytest.mark.parametrize("seed", range(3, either(4, 13)))
+def test_so_is_each_message_on_dask(dask, seed):
+    GroupMachine.play(seed, GroupMachine.draw(seed, MOVES), pool=dask)
+
+
+def test_the_oracle_notices_a_request_that_hides_a_message(monkeypatch):
+    monkeypatch.setattr(requests, "_replace_request", lambda *_: None)
+    with pytest.raises(Violation, match=r"^not shown"):
+        GroupMachine.play(0, [("write_in", seed) for seed in range(20)])

@@ -8,7 +8,8 @@ agents propose, vote, retry, revert and set results; two dashboards with a brows
 comes every few seconds, from the seed. What was acknowledged, executed and returned is noted apart from the journal,
 and compared with it. Ends with 1 if there are findings. Needs Debian's chromium; connections drop only for root.
 In each run, the items of one map call tools, and wait in place for votes and answers. A queue beside them has
-the same tools, and people add, retry and cancel its cases, and change its stages.
+the same tools, and people add, retry and cancel its cases, and change its stages. A second queue has groups, whose
+cases listen for messages.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from tests.servers import consul_program
 
 from .checks import FLAT, Checked, grown, left_behind
 from .faults import Faults
+from .groups import GroupTeam
 from .people import Team, agents
 from .queue import QueueTeam
 from .stage import MARK, Watchers, stage
@@ -50,7 +52,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the faults and the people")
     parser.add_argument("--every", type=float, default=1.25, help="seconds from a fault to the next, on average")
     parser.add_argument("--runs", type=int, default=5, help="how many runs live at any time")
-    parser.add_argument("--queues", type=int, default=1, help="how many queues live beside them")
+    parser.add_argument("--queues", type=int, default=1, help="how many queues of each kind live beside them")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     parser.add_argument("--keep", action="store_true", help="keep the lab and the notes of the witnesses")
     options = parser.parse_args()
@@ -96,7 +98,7 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
             with ended:
                 checked.add(run, witness, known)
 
-        kinds = [Team] * options.runs + [QueueTeam] * options.queues
+        kinds = [Team] * options.runs + [QueueTeam, GroupTeam] * options.queues
         teams = [kind(lab, number, options.seed, folder, check) for number, kind in enumerate(kinds)]
         watchers = Watchers(folder, store)
         faults = Faults(service, server, options.seed, options.every, folder / "faults.log")
@@ -139,6 +141,7 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
     print(", ".join(f"{count} {kind}" for kind, count in faults.struck.most_common()))
     print(", ".join(f"{name} {by:.2f}x" for name, by in growth.items()))
     print(f"{checked.count['actions']} actions of tools, {checked.count['cases']} cases of queues")
+    print(", ".join(f"{checked.count[kind]} {kind}" for kind in ("messages", "silences", "replacements")))
     figures = [checked.count[kind] for kind in ("results", "changes", "decisions")]
     cells = [
         options.store,

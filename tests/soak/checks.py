@@ -19,6 +19,7 @@ from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.testing.audit import broken_holds
 
 from .desk import DESK, read_book, wrong_actions
+from .groups import wrong_messages
 from .people import Acknowledged
 from .queue import wrong_cases
 from .stage import MARK
@@ -46,6 +47,7 @@ class Checked:
         told = list(_lost(events, known))
         if isinstance(run, hx.Queue):
             told += wrong_cases(run, witness)
+            told += wrong_messages(run, witness) if run.state.queue.terms.group else ()
         else:
             told += [*_results(run, events, found), *_unexplained(run, events, found), *_items(run, events, witness)]
         told += wrong_actions(run, witness)
@@ -61,6 +63,9 @@ class Checked:
         self.count["decisions"] += len(set(known))
         self.count["actions"] += sum(line.startswith(("greet", "refund")) for line in read_book(witness))
         self.count["cases"] += len({event.key for event in events if event.kind == "CaseEnded"})
+        self.count["messages"] += sum(bool(event.message) for event in events if event.kind == "CaseReceived")
+        self.count["silences"] += sum(not event.message for event in events if event.kind == "CaseReceived")
+        self.count["replacements"] += kinds["RequestReplaced"]
         self.count["holds"] += kinds["HoldBegan"]
         self.count["changes"] += kinds["ProposalApplied"]
 

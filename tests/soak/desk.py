@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -68,10 +69,11 @@ def answer(witness: Path, question: QuestionHandle, by: str, draw: Random) -> No
         question.answer(by, draw.choice(question.options))
         return
     tool = "refund" if "refund(" in question.text else "greet"
-    if f"{tool} {question.item}" in read_book(witness):
+    ticket = int(re.findall(r"ticket=(\d+)", question.text)[0])  # in a group, it may be that of a message
+    if f"{tool} {ticket}" in read_book(witness):
         question.answer(by, WAS_DONE)
         return
-    note(witness, f"again {tool}", question.item)
+    note(witness, f"again {tool}", ticket)
     question.answer(by, RUN_AGAIN)
 
 

@@ -13,6 +13,7 @@ from . import desk
 from .people import Acknowledged, Team
 
 MAX_OPEN = 30  #: cases, beyond which people add none
+OPEN = ("waiting", "running", "asking", "listening")
 
 
 def solve(ticket: int, witness: str, edition: int) -> dict[str, int]:
@@ -37,6 +38,9 @@ def keys_in(queue: hx.Queue, *states: str) -> list[str]:
 
 
 class QueueTeam(Team):
+    def _graph(self, witness: Path, edition: int) -> hx.Dag:
+        return graph(witness, edition)
+
     def _begun(self, witness: Path, policy: Any) -> hx.Queue:
         if self.run_id in {row.id for row in self.lab.runs()}:  # made, and the answer was lost
             return self.lab.queue(self.run_id)
@@ -45,7 +49,7 @@ class QueueTeam(Team):
     def _settled(self, run: hx.Queue, witness: Path) -> bool | None:
         self._decide_all(run, witness)
         run.retry()
-        return None if keys_in(run, "waiting", "running", "asking", "failed") else True
+        return None if keys_in(run, *OPEN, "failed") else True
 
     def _checked(self, run: hx.Queue, witness: Path, known: set[Acknowledged]) -> bool:
         super()._checked(run, witness, known)
@@ -60,7 +64,7 @@ class QueueTeam(Team):
 
     def _adds(self, run: hx.Queue, witness: Path) -> set[Acknowledged]:
         """Like an export of a helpdesk, each batch repeats some of the last one."""
-        if len(keys_in(run, "waiting", "running", "asking")) < MAX_OPEN:
+        if len(keys_in(run, *OPEN)) < MAX_OPEN:
             known = len(run.cases)
             tickets = range(max(0, known - 2), known + 3)
             run.add({ticket: ticket for ticket in tickets})
@@ -73,14 +77,14 @@ class QueueTeam(Team):
         return set()
 
     def _cancels(self, run: hx.Queue, witness: Path) -> set[Acknowledged]:
-        if keys := keys_in(run, "waiting", "running", "asking"):
+        if keys := keys_in(run, *OPEN):
             key = self.draw.choice(keys)
             desk.note(witness, "cancel", int(key))
             run.cancel(items=[key])
         return set()
 
     def _edits(self, run: hx.Queue, witness: Path) -> set[Acknowledged]:
-        change = hx.Changeset.between(run.dag, graph(witness, run.seq))
+        change = hx.Changeset.between(run.dag, self._graph(witness, run.seq))
         return self._noted(run.propose(change, by=self._person(), reason="a new edition"))
 
 
@@ -90,9 +94,9 @@ def wrong_cases(queue: hx.Queue, witness: Path) -> Iterator[str]:
     for key in sorted(accepted - set(cases)):
         yield f"case {key} is lost"
     for key, case in cases.items():
-        if case.state == "done":
+        if case.state == "done" and case.group is None:
             yield from _wrong_result(queue, case, book)
-        elif f"cancel {key}" not in book:
+        elif case.state != "done" and f"cancel {key}" not in book:
             yield f"case {key} is {case.state}"
     calls = [proposal for proposal in queue.state.open_proposals() if proposal.call is not None]
     for request in (*calls, *queue.state.open_questions()):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 import hexdag_lab as hx
-from tests.queues.walking import PATIENCE
+from tests.queues.walking import PATIENCE, mail
 
 
 def message(ticket, number, text="", **fields):
@@ -26,3 +28,30 @@ def until_state(desk: hx.Queue, key: str, wanted: str) -> None:
         return case is not None and case.state == wanted
 
     desk.feed.wait(is_reached, PATIENCE)
+
+
+def text_of(reply):
+    return None if reply is None else reply["text"]
+
+
+@hx.node(each="mails")
+def ask(first, book):
+    ctx = hx.context()
+    mail(book, ctx.item, "which order?")
+    reply = ctx.receive(first.get("seconds"))
+    return mail(book, ctx.item, f"got {text_of(reply)}")
+
+
+@hx.node(each="mails", name="ask")
+async def ask_async(first, book):
+    ctx = hx.context()
+    mail(book, ctx.item, "which order?")
+    return mail(book, ctx.item, f"got {text_of(ctx.receive(timedelta(days=3)))}")
+
+
+@hx.node(each="mails")
+def chat(first):
+    texts = []
+    while (text := text_of(hx.context().receive())) != "bye":
+        texts.append(text)
+    return texts

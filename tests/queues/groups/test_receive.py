@@ -2,42 +2,14 @@
 
 import asyncio
 import json
-from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
 
 import pytest
 
 import hexdag_lab as hx
-from tests.queues.groups.desks import add, message, open_desk, until_state
+from tests.queues.groups.desks import add, ask, ask_async, chat, message, open_desk, text_of, until_state
 from tests.queues.walking import ME, PATIENCE, change_to, lines, mail, states, write
-
-
-def text_of(reply):
-    return None if reply is None else reply["text"]
-
-
-@hx.node(each="mails")
-def ask(first, book):
-    ctx = hx.context()
-    mail(book, ctx.item, "which order?")
-    reply = ctx.receive(first.get("seconds"))
-    return mail(book, ctx.item, f"got {text_of(reply)}")
-
-
-@hx.node(each="mails", name="ask")
-async def ask_async(first, book):
-    ctx = hx.context()
-    mail(book, ctx.item, "which order?")
-    return mail(book, ctx.item, f"got {text_of(ctx.receive(timedelta(days=3)))}")
-
-
-@hx.node(each="mails")
-def chat(first):
-    texts = []
-    while (text := text_of(hx.context().receive())) != "bye":
-        texts.append(text)
-    return texts
 
 
 @pytest.mark.parametrize("stage", [ask, ask_async], ids=["sync", "async"])

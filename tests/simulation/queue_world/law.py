@@ -21,6 +21,7 @@ class QueueLaw:
         self._newest = 1
         self._digests, self._versions, self._ends = {}, {}, {}
         self._leases = Counter()
+        self._have_listened = set()
         self._finished = defaultdict(set)
 
     def follow(self, event, state):
@@ -42,10 +43,18 @@ class QueueLaw:
             case ev.CaseEnded():
                 self._check_ending(event, state)
             case ev.CaseRetried():
-                end = self._ends.pop(event.key, None)
-                require(end in ("failed", "cancelled"), f"{event.key} is retried, and is neither failed nor cancelled")
-                self._versions.pop(event.key, None)
-                self._finished[event.key] &= set(event.keeps)
+                self._check_retry(event)
+            case ev.CasesMoved(state="listening"):
+                self._have_listened.update(event.keys)
+            case ev.CaseReceived() if event.message:
+                self._ends[event.message] = "done"
+
+    def _check_retry(self, event):
+        end = self._ends.pop(event.key, None)
+        may_listen = end is None and event.key in self._have_listened
+        require(may_listen or end in ("failed", "cancelled"), f"{event.key} is retried, and is {end or 'open'}")
+        self._versions.pop(event.key, None)
+        self._finished[event.key] &= set(event.keeps)
 
     def _check_new_value(self, key, state):
         is_at_start = key not in self._versions or self._ends.get(key) == "failed"

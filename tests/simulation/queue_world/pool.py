@@ -210,15 +210,18 @@ class QueuePool(DeskPool):
     def _visit(self, stage, case):
         """Return a note of what the result was made from."""
         lines = lines_of(f"{self._desk.seed}/{stage.node}", self._spec(stage).code.digest.hex())
-        for failures in range(stage.each.retries + 1):
-            number = next(self._desk.numbers)
-            place = StepPlace(case.key, number, case.key, failures, False, case.digest, stage.node, case.leases)
+        for place in self._places(stage, case):
             with suppress(PassFailed):
                 yield from SimPass(self._desk.ledger, self.home.rng, stage.node, place, "Ann").run(lines)
                 yield place
-                return {
-                    "case": [case.key, case.digest, case.leases],
-                    "version": stage.version,
-                    "shared": self._inputs(stage),
-                }
+                return self._note_of(stage, case)
         raise PassFailed
+
+    def _places(self, stage, case):
+        """Yield the place of each try of a stage."""
+        for failures in range(stage.each.retries + 1):
+            number = next(self._desk.numbers)
+            yield StepPlace(case.key, number, case.key, failures, False, case.digest, stage.node, case.leases)
+
+    def _note_of(self, stage, case):
+        return {"case": [case.key, case.digest, case.leases], "version": stage.version, "shared": self._inputs(stage)}
