@@ -29,7 +29,7 @@ from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.stage_progress import describe_counts
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls
 from hexdag_lab.core.machine.queues.table import is_stage
@@ -349,7 +349,7 @@ def proposal_text(
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
-    outline = Outline(state, proposal, names_cases=False)
+    outline = CardOutline(state, proposal, names_cases=False)
     lines = [
         *map(_alert_text, outline.alerts),
         f"Proposal {proposal.id} by {proposal.byline}, {proposal.kind}. The change, as the lab has computed it:",

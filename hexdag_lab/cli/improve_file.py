@@ -138,7 +138,9 @@ def _read_request(options: argparse.Namespace) -> FileRequest:
 
 
 def _mention_other_history(request: FileRequest, options: argparse.Namespace) -> None:
-    """A study is in the lab of the working directory, where the commands for its vote look for it."""
+    """Say so if a study would start a second history of the file.
+
+    It uses the lab of the working directory, since the commands for its vote look there."""
     store = store_of_history(options.store, request.path)
     database = sqlite_path(store)
     if store == options.store or database is None or not history_in_store(store, request.path):

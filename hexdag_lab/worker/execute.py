@@ -456,7 +456,7 @@ def call_in_time(
 
     def on_its_thread(running: RunningCall) -> Any:
         if world.threads is not None:
-            world.threads.apply()
+            world.threads.apply()  # limits the threads of native libraries, such as OpenMP
         return run(running.run, call)
 
     if task.timeout is None:

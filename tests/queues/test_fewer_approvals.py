@@ -10,7 +10,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agents.prompt_context import proposal_text
 from hexdag_lab.core.machine.case_tests.results import summary_of
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.runtime.agents.notices import DECISIONS, as_message, notices
 from tests.queues.walking import ME, PATIENCE, lines, write
 
@@ -61,7 +61,7 @@ class Payables:
     @property
     def card(self):
         state = self.desk.state
-        return Outline(state, state.proposals[self.change.id])
+        return CardOutline(state, state.proposals[self.change.id])
 
     @property
     def shifts(self):

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
-from hexdag_lab.core.runs.case_runs import CallVote, ComparedCase
+from hexdag_lab.core.runs.case_runs import ComparedCase, VoteNeed
 
 VoteShift = Literal["loses", "gains", "raises", "keeps"]
 """A call on which `approve=` raises needs a vote, whatever it needed before."""
@@ -56,12 +56,12 @@ def voted_calls(cases: Iterable[ComparedCase], touched: Collection[str]) -> Iter
 
 
 def _pairs(
-    current: Sequence[CallVote], proposed: Sequence[CallVote], touched: Collection[str]
-) -> Iterator[tuple[CallVote | None, CallVote]]:
+    current: Sequence[VoteNeed], proposed: Sequence[VoteNeed], touched: Collection[str]
+) -> Iterator[tuple[VoteNeed | None, VoteNeed]]:
     """Pair equal calls. The others are paired in their order, if the change may have moved their tool's limit."""
     equal = {call.digest: call for call in current}
     digests = {call.digest for call in proposed}
-    others = defaultdict[str, list[CallVote]](list)
+    others = defaultdict[str, list[VoteNeed]](list)
     for call in current:
         if call.digest not in digests and call.tool in touched:
             others[call.tool].append(call)

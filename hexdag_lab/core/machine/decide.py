@@ -26,7 +26,7 @@ from .case_tests import reports as job_reports
 from .case_tests.start import start_test
 from .discussion import turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
-from .lost_calls import charge_lost, may_lose_calls
+from .lost_calls import charge_lost
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .proposals.kinds import land
@@ -42,6 +42,7 @@ from .state import RunState
 from .step import Sign, Step, unsigned
 from .steps import reports, waits
 from .steps.inheritance import inherit
+from .steps.replies import may_lose_calls
 from .studies import file_data, money, opening, requests, study
 from .trials import trials
 

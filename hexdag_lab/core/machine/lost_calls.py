@@ -9,14 +9,6 @@ from . import messages as ms
 from .attempt_rules import RULES
 from .model_calls.grants import record_lost
 from .step import Step
-from .steps.replies import ROUTINE
-
-
-def may_lose_calls(step: Step, m: ms.Message) -> bool:
-    """Whether an attempt may have ended."""
-    if isinstance(m, ms.Attach | ms.WorkerSeen):
-        return True
-    return not all(isinstance(event, ROUTINE) for event in step.events)
 
 
 def charge_lost(step: Step, m: ms.Message) -> None:

@@ -19,7 +19,7 @@ named_fields(ActionCall)
 
 
 @record
-class CallVote:
+class VoteNeed:
     """Whether a call of an action in a dry run would need a vote.
 
     Attributes:
@@ -74,7 +74,7 @@ class CaseRun:
     result_facts: str = ""
     is_estimate: bool = False
     failures: FrozenDict[str] = FrozenDict()
-    votes: tuple[CallVote, ...] = ()
+    votes: tuple[VoteNeed, ...] = ()
 
 
 @record

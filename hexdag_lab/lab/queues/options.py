@@ -55,7 +55,7 @@ def checked_terms(
         raise ValueError(f"concurrency must be a whole number, 1 or more, not {concurrency!r}")
     if every is not None and (type(every) not in (int, float) or not 0 < every < inf):
         raise ValueError(f"every must be a number of seconds above 0, not {every!r}")
-    if group is not None and (not isinstance(group, str) or not group):
+    if group is not None and (type(group) is not str or not group):
         raise ValueError(f'group must name one field of the cases, as in group="ticket", not {group!r}')
     terms = old or QueueTerms(find_source(dag) if source is None else name_of(source))
     if source is not None and name_of(source) != terms.source:

@@ -44,8 +44,9 @@ def _tapping(transport_for_url: Any, tapped: Any) -> Any:
 
 
 def _may_cost(url: Any) -> bool:
-    is_retrieval = any(format_of_retrieval(method, url.path) for method in ("GET", "POST"))
-    return is_retrieval or bool(format_of(url.path) or paid_endpoint(url.host, url.path))
+    if format_of(url.path) or paid_endpoint(url.host, url.path):
+        return True
+    return any(format_of_retrieval(method, url.path) for method in ("GET", "POST"))
 
 
 class _TappedTransport:

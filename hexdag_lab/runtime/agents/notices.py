@@ -143,7 +143,7 @@ def _approval_notices(state: RunState, now: float, since: float) -> Iterator[Not
     if state.dry_run:
         return
     versions = takewhile(lambda version: version.at >= since, reversed(state.versions))
-    applied = (state.proposals[version.proposal] for version in versions if version.proposal in state.proposals)
+    applied = filter(None, (state.proposals.get(version.proposal or "") for version in versions))
     for proposal in (*state.open_proposals(), *applied):
         if not proposal.touches_approve or proposal.electorate is None:
             continue

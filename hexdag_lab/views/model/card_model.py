@@ -28,7 +28,7 @@ from hexdag_lab.core.machine.budget.limits import counts_dollars
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.checklist import advice_lines, adviser_name, describe_choice
 from hexdag_lab.core.machine.explain.needed import needed_for
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import LONGEST_REASON, MOST_REMARKS, earlier_remarks
 from hexdag_lab.core.machine.explain.standing import revision_notes as revision_notes
 from hexdag_lab.core.machine.explain.standing import standing as standing
@@ -61,7 +61,7 @@ PASSED = {
 def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> Card:
     """A proposal with everything that voters need to decide. Sealed ballots are shown as `viewer` may see them."""
     tally = proposal.tally(state.policy_for(proposal), now, viewer)
-    outline = Outline(state, proposal, viewer)
+    outline = CardOutline(state, proposal, viewer)
     effect, reviewed = proposal.effect, review(state, proposal)
     deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work

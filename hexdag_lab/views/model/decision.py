@@ -17,7 +17,7 @@ from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals
 from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import MOST_RIVALS
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
@@ -50,7 +50,7 @@ def decision(
     shown = card_model.card(state, proposal, now, viewer)
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy_for(proposal), now, viewer), needed_for(state, proposal, viewer)
-    outline = Outline(state, proposal, viewer)
+    outline = CardOutline(state, proposal, viewer)
     evidence, terms = outline.evidence, outline.terms
     open_ = not proposal.terminal
     study = None if evidence is None else terms_of(state, evidence.study)

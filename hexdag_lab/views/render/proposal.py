@@ -13,7 +13,7 @@ from hexdag_lab.core.evidence.finding import MARKS, count_passed
 from hexdag_lab.core.evidence.text import method_of, steps_of
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.runtime.publish.run_view import Read
@@ -56,7 +56,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str, read: 
         return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class, read)}
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
-    outline = Outline(state, proposal)
+    outline = CardOutline(state, proposal)
     evidence, report = outline.evidence, outline.test
     notes: list[str]
     if report is not None:

@@ -30,7 +30,7 @@ from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import report_lines
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note, status_text
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.turns import thinking_agents, troubles
 from hexdag_lab.core.machine.queues.troubles import describe_held_groups
 from hexdag_lab.core.machine.state import RunState
@@ -343,7 +343,7 @@ def study_lines(
 ) -> list[Text]:
     """The terms of the study that a proposal opens, the evidence of the study that has made it, its fix or its test."""
     styles = {UNCONFINED: "bold red"}
-    outline = Outline(state, proposal)
+    outline = CardOutline(state, proposal)
     if (terms := outline.terms) is not None:
         lines = list(terms.lines(reader=reader))
     elif (evidence := outline.evidence) is not None:

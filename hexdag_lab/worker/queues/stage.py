@@ -205,9 +205,9 @@ class LoadedStage:
             if outcome is None or outcome.failure is None or _visit.get().skips:
                 return outcome
             if failures >= self.each.retries or is_final(outcome.failure, self.each.retry_on):
-                outcome = await self._caller.rescue(item, failures, outcome)
+                rescued = await self._caller.rescue(item, failures, outcome)
                 held.receives = max(held.receives, held.receives_of_pass)
-                return outcome
+                return rescued
             failures += 1
             await asyncio.sleep(retry_delay(outcome.failure, self.each.backoff, failures))
 

@@ -110,7 +110,7 @@ def _hook_threads() -> None:
         return job
 
     threading.Thread.start = start_followed  # type: ignore[method-assign]
-    ThreadPoolExecutor.submit = submit_followed  # type: ignore[method-assign]
+    ThreadPoolExecutor.submit = submit_followed  # type: ignore[method-assign, assignment]
 
 
 @cache

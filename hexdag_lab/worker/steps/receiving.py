@@ -30,7 +30,7 @@ def checked_seconds(seconds: object) -> float | None:
         return None
     if isinstance(seconds, timedelta):
         seconds = seconds.total_seconds()
-    if not isinstance(seconds, Real | Decimal) or isinstance(seconds, bool) or seconds != seconds:
+    if type(seconds) is bool or not isinstance(seconds, Real | Decimal) or seconds != seconds:
         raise SchemaError(f"receive takes a number of seconds or a timedelta, not {brief(seconds)}")
     if seconds < 0:
         raise SchemaError(f"receive cannot wait for {brief(seconds)} seconds; give 0 to look without waiting")

@@ -144,13 +144,13 @@ def _add_to_message(result: Any, text: str) -> Any:
             return _copy_with(result, return_value=add_to_content(value, text))
         case object(content=list()):
             return add_to_mcp_result(result, text)
-        case object(goto=_) if _messages_of(result):
+        case object(goto=_, update=dict(update)) if _messages_of(result):
             *history, answer = _messages_of(result)
             if isinstance(answer, dict):
                 answer = {**answer, "content": add_to_content(answer.get("content"), text)}
             else:
                 answer = _copy_with(answer, content=add_to_content(answer.content, text))
-            return _copy_with(result, update={**result.update, "messages": [*history, answer]})
+            return _copy_with(result, update={**update, "messages": [*history, answer]})
     return None
 
 

@@ -12,7 +12,7 @@ from tornado.web import Application
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
-from hexdag_lab.core.machine.explain.outline import Outline
+from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.runtime.agents.notices import notices
 from hexdag_lab.runtime.publish.run_view import steps_in
 from hexdag_lab.views.model.case_table import case_csv_rows
@@ -184,7 +184,7 @@ def test_the_card_of_a_change_counts_who_listens_and_then_moves_them(lab, desk):
     change = desk.propose(hx.Changeset.between(desk.dag, hx.Dag.of(brief)), by=ME)
 
     def outline():
-        return Outline(desk.state, desk.state.proposals[change.id])
+        return CardOutline(desk.state, desk.state.proposals[change.id])
 
     assert outline().standing[0].startswith("1 case listens")
     change.vote(ME, "approve")

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.queues.archive import WholeCase
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry
 from hexdag_lab.core.runs.action_diff import ActionCall, amounts_in, is_same_but_for_prose
-from hexdag_lab.core.runs.case_runs import CallVote
+from hexdag_lab.core.runs.case_runs import VoteNeed
 from hexdag_lab.core.runs.cases import CaseRecord, StageResult
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Question, same_question
@@ -76,7 +76,7 @@ class Playback:
         row = row._replace(estimated=sum(call.receipt.has_estimated_cost for call in self.calls))
         return WholeCase(row, tuple(self.steps.values()), tuple(self.calls), FrozenDict(), scopes)
 
-    def votes(self, *, has_same_rules: bool) -> tuple[CallVote, ...]:
+    def votes(self, *, has_same_rules: bool) -> tuple[VoteNeed, ...]:
         """Return which of its actions would need a vote. `has_same_rules`: the case ran under today's `approve=`."""
         # A stage that tries again repeats its calls.
         planned = {(step.node, step.intent.key): step.intent for step in self.steps.values()}
@@ -217,11 +217,11 @@ def _was_overruled(step: StepEntry) -> bool:
     return step.state == "rejected" or step.intent.correction is not None
 
 
-def _vote_on(intent: StepIntent, real: StepEntry | None, has_same_rules: bool) -> CallVote:
+def _vote_on(intent: StepIntent, real: StepEntry | None, has_same_rules: bool) -> VoteNeed:
     text = intent.arguments or (real.intent.arguments if real else "")
     arguments = json.loads(text) if text and not intent.is_private else {}
     amounts = amounts_in([ActionCall(intent.name, arguments, intent.digest)], intent.name)
-    vote = CallVote(intent.name, intent.digest, intent.needs_vote, FrozenDict(amounts), error=intent.approve_error)
+    vote = VoteNeed(intent.name, intent.digest, intent.needs_vote, FrozenDict(amounts), error=intent.approve_error)
     if real is None:
         return vote
     had_vote = real.intent.needs_vote if has_same_rules else None

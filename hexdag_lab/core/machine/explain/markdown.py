@@ -29,7 +29,7 @@ from . import checklist
 from .alert import Alert
 from .case_report import CaseReport, group_line
 from .needed import needed_for
-from .outline import Outline
+from .outline import CardOutline
 from .title import title_of
 
 #: An underscore inside a word is no markup, so names stay readable.
@@ -64,7 +64,7 @@ def pull_request(
 
     `unseen` is what the diff leaves out, and `tried` what its trial has changed. `alerts` are those that
     the state alone cannot tell."""
-    outline = Outline(state, proposal, viewer or "")
+    outline = CardOutline(state, proposal, viewer or "")
     evidence = outline.evidence
     above = [f"## {as_text(title_of(state, proposal))}"]
     for alert in (*alerts, *outline.alerts):
@@ -173,7 +173,7 @@ def _verdict(evidence: Evidence) -> str:
     return "\n\n".join(filter(None, lines))
 
 
-def _checks(outline: Outline, unseen: Sequence[str]) -> Iterator[str]:
+def _checks(outline: CardOutline, unseen: Sequence[str]) -> Iterator[str]:
     proposal, evidence, note = outline.proposal, outline.evidence, outline.objective
     warnings = [note.text, *unseen] if note is not None and note.warns else unseen
     yield from (f"{checklist.WARNING} {text}" for text in warnings)

@@ -1,7 +1,7 @@
 """The outline of a proposal's card: what a voter reads before the diff and the votes.
 
 The screen, a saved notebook, the terminal, Markdown and an agent's prompt are all drawn from it, so they agree. The
-properties of `Outline` are in the order of reading. To put a new fact at the top of all cards, write a function that
+properties of `CardOutline` are in the order of reading. To put a new fact at the top of all cards, write a function that
 returns an `Alert`, and list it in `ALERTS`. A smaller remark belongs in `standing.py`.
 """
 
@@ -30,7 +30,7 @@ ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (approval_ale
 
 
 @dataclass(frozen=True)
-class Outline:
+class CardOutline:
     """The sections of a card, as `viewer` may see them. Each is computed when it is first read.
 
     A proposal has at most one of `test`, `terms` and `evidence`."""

@@ -289,7 +289,8 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     reservation = _with_key(state, reservation, intent)
     if intent.old_step and not source.is_walker and reservation.key not in state.ledger.answers:
         reservation = _with_old_key(state, reservation, intent) or reservation
-    if (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
+    rewound = RewoundPass.of(state, source.node, source.fence, intent.id) if state.trials else None
+    if rewound is not None:
         return rewound.reservation_for(reservation)
     if source.is_walker and not intent.is_fresh and (replayed := replay_in_order(state, reservation, now)) is not None:
         return replayed

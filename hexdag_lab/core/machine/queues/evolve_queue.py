@@ -42,7 +42,8 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
             case = CaseRecord(offered.key, queue.total + len(new), offered.value, offered.digest, added_at=e.at)
             new.append(offered.key)
             if group := offered.group:
-                case = case._replace(group=group, previous=latest.get(group) or queue.latest.get(group, ""))
+                previous = latest[group] if group in latest else queue.latest.get(group, "")
+                case = case._replace(group=group, previous=previous)
                 latest[group] = case.key
         elif case.leases and e.by != queue.terms.source:
             case = case._replace(corrected=case.corrected or case.digest)

@@ -19,6 +19,13 @@ _OF_MESSAGES = (ev.CaseListens, ev.CaseReceived, ev.DeadlinesPassed, ev.Listener
 ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded, *_OF_CASES, *_OF_MESSAGES)
 
 
+def may_lose_calls(step: Step, m: ms.Message) -> bool:
+    """Whether an attempt may have ended."""
+    if isinstance(m, ms.Attach | ms.WorkerSeen):
+        return True
+    return not all(isinstance(event, ROUTINE) for event in step.events)
+
+
 def reply_to_report(
     step: Step,
     m: ms.CallsReported,

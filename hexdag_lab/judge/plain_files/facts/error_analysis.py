@@ -114,6 +114,7 @@ def _sample(rows: RowNumbers, limit: int) -> RowNumbers:
 
 
 def _scored_rows(main: SeenEvaluation) -> _Predicted | None:
+    """Return a sample of the rows behind a file's main score; None if that comes from a cross-validation."""
     scoring = Scoring.of(main)
     if scoring is None or main.score.validation is not None:
         return None
