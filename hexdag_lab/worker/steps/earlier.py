@@ -51,7 +51,7 @@ class EarlierAction:
         return f"<EarlierAction {self}: {self.state}>"
 
 
-class _Reader(NamedTuple):
+class _EarlierReader(NamedTuple):
     """It has no scope, because a stage may return earlier cases, which are then read after its end."""
 
     case: str
@@ -77,7 +77,7 @@ class EarlierCase:
         received_by: The key of the case that has taken it as a message; else None.
     """
 
-    def __init__(self, record: EarlierRecord, reader: _Reader) -> None:
+    def __init__(self, record: EarlierRecord, reader: _EarlierReader) -> None:
         self._record, self._reader = record, reader
         self.key = record.key
         self.state = record.state
@@ -160,5 +160,5 @@ def earlier_cases(scope: StepScope) -> EarlierCases:
     calls = scope.calls
     if calls is None or not scope.attempt.has_earlier_cases:
         return EarlierCases()
-    reader = _Reader(calls.item, calls.attempt.link, scope.attempt.classes)
+    reader = _EarlierReader(calls.item, calls.attempt.link, scope.attempt.classes)
     return EarlierCases([EarlierCase(record, reader) for record in reader.ask()])

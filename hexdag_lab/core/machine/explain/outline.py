@@ -1,8 +1,8 @@
 """The outline of a proposal's card: what a voter reads before the diff and the votes.
 
 The screen, a saved notebook, the terminal, Markdown and an agent's prompt are all drawn from it, so they agree. The
-properties of `CardOutline` are in the order of reading. To put a new fact at the top of all cards, write a function that
-returns an `Alert`, and list it in `ALERTS`. A smaller remark belongs in `standing.py`.
+properties of `CardOutline` are in the order of reading. To put a new fact at the top of all cards, write a function
+that returns an `Alert`, and list it in `ALERTS`. A smaller remark belongs in `standing.py`.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ def answer_request(step: Step, m: ms.CallsReported, request: EarlierRequest) -> 
 
 
 def _records_for(state: RunState, request: EarlierRequest) -> tuple[EarlierRecord, ...]:
-    """Return the one case that a request asks for in full, or else a short record of each case before the asking one."""
+    """Return the one case that a request asks for in full, or else a short record of each earlier case."""
     if state.queue is None or (case := state.queue.case(request.only or request.case)) is None:
         return ()
     if request.only:

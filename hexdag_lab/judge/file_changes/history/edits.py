@@ -33,8 +33,8 @@ _BLANK_CELL = {"cell_type": "code", "source": ""}
 def edits_to(wanted: FileCode, number: int, *, has_secrets: bool) -> tuple[list[FileEdit], list[FileEdit]]:
     """Return the edit of a file, if it needs one, and those of its modules and settings. Raises `Refused`.
 
-    The edits restore the code `wanted`, which is version `number` of the file's history. Unless that code `has_secrets`,
-    they were masked when it was stored, and are filled in from the present files."""
+    The edits restore the code `wanted`, which is version `number` of the file's history. Unless that code
+    `has_secrets`, they were masked when it was stored, and are filled in from the present files."""
     of_modules = []
     for name, text in wanted.modules.items():
         document = _read(Path(os.path.normpath(wanted.path.parent / name)), text)
