@@ -90,3 +90,33 @@ def test_conversations_go_through_three_kills_and_a_change_and_repeat_no_write(b
     written = Counter(tuple(line.split()[1:3]) for line in lines(book, "mail"))
     assert written == {(f"{key}.{turn}", policies[key]): 1 for key in policies for turn in range(TURNS)}
     assert (len(lines(book, "kill")), policies["2"], policies["13"]) == (3, "old", "new")
+
+
+@pytest.mark.filterwarnings("ignore:.*settings:UserWarning")
+def test_cases_that_wait_on_one_worker_get_all_the_room_beside_an_idle_one(book):
+    from distributed import Client, LocalCluster
+
+    @hx.node(each="mails", concurrency=4)
+    def chat(first, book):
+        context = hx.context()
+        context.receive()
+        write(book, f"got one on {context.worker}")
+        wait_for_line(book, "go on")
+
+    with (
+        LocalCluster(n_workers=1, threads_per_worker=1, host="127.0.0.1", dashboard_address="127.0.0.1:0") as cluster,
+        Client(cluster) as client,
+        hx.Lab(pool=client, store="memory://", owner=ME) as lab,
+    ):
+        desk = lab.queue("desk", hx.Dag.of(chat), inputs={"book": book}, group="ticket")
+        desk.add({f"{ticket}/1": {"ticket": ticket} for ticket in "ABCD"})
+        desk.feed.wait(lambda state: state.queue.count("listening") == 4, PATIENCE)
+        cluster.scale(2)
+        desk.feed.wait(lambda state: state.slots == 2, PATIENCE)
+        desk.add({f"{ticket}/2": {"ticket": ticket} for ticket in "ABCD"})
+        desk.feed.wait(lambda state: state.queue.count("running") > 0, PATIENCE)
+        running = desk.state.queue.count("running")
+        write(book, "go on")
+        desk.wait(PATIENCE)
+        assert running == 4
+        assert len(lines(book, "got one on 0")) == 4

@@ -163,7 +163,10 @@ def cases_for(state: RunState, walker: Walker, now: float) -> list[CaseRecord]:
     # A case that may kill workers runs alone, so that no other case is blamed.
     if len(walker.running) == 1 and _is_suspect(queue.cases[min(walker.running)]):
         return []
-    free = _places_of(state, walker, now) - len(walker.running - unpaid_cases(state))
+    unpaid = unpaid_cases(state)
+    free = _places_of(state, walker, now) - len(walker.running - unpaid)
+    if concurrency_of(state) is not None:
+        free = max(free, len(decided - unpaid))  # no other walker can take these, so their room would stay empty
     if free <= 0:
         return []
     own = (case for case in next_cases(state, walker.version) if case.walker in (0, walker.fence))
