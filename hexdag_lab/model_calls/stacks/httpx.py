@@ -60,9 +60,8 @@ class _TappedTransport:
                 got = self._transport.handle_request(self._with_content(request, content))
             return BlockingResponse(got.status_code, got.headers, got.iter_bytes(), got.close, got)
 
-        call = self._begin_retrieval(request)
-        if call is None and self._may_be_call(request):
-            call = self._begin(request, request.read())
+        call = self._begin(request, request.read()) if self._may_be_call(request) else None
+        call = call or self._begin_retrieval(request)
         if call is None:
             with self._passing(request):
                 return self._transport.handle_request(request)
@@ -75,9 +74,8 @@ class _TappedTransport:
                 got = await self._transport.handle_async_request(self._with_content(request, content))
             return AsyncResponse(got.status_code, got.headers, got.aiter_bytes(), got.aclose, got)
 
-        call = self._begin_retrieval(request)
-        if call is None and self._may_be_call(request):
-            call = self._begin(request, await request.aread())
+        call = self._begin(request, await request.aread()) if self._may_be_call(request) else None
+        call = call or self._begin_retrieval(request)
         if call is None:
             with self._passing(request):
                 return await self._transport.handle_async_request(request)
