@@ -91,6 +91,7 @@ from .steps.events import SlotAwaited as SlotAwaited
 from .steps.events import StepEnded as StepEnded
 from .steps.events import StepReached as StepReached
 from .steps.events import StepsDropped as StepsDropped
+from .steps.events import StepsRepeated as StepsRepeated
 from .steps.record import StepEntry
 from .studies.events import ColumnDecided as ColumnDecided
 from .studies.events import ControlEnded as ControlEnded
@@ -1013,7 +1014,7 @@ AnyEvent = (
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
-    | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft
+    | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft | StepsRepeated
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
@@ -1024,7 +1025,7 @@ UNHOOKED = (
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     RequestReplaced, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
-    CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft,
+    CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft, StepsRepeated,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

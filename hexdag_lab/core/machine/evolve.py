@@ -56,6 +56,7 @@ from .queues.table import is_source
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
 from .steps.evolve_cases import CASES
+from .steps.evolve_repeats import steps_repeated
 from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
 from .steps.record import StepRecord
@@ -533,6 +534,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     **AGENTS,
     **CALLS,
     **STEPS,
+    ev.StepsRepeated: steps_repeated,
     **CASES,
     **QUEUES,
     **HOLDS,

@@ -25,7 +25,7 @@ from .earlier import EarlierRecord, EarlierRequest
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
-from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
+from .steps import NO_STEPS, Repeats, StepGrant, StepPlace, StepReport
 from .value import ValueRef
 
 FREE = Fraction(0)
@@ -312,6 +312,7 @@ class CallReport:
         steps: Its tool calls and questions.
         pace: Its calls that wait because of a provider's rate limit.
         of_earlier: A request of `ctx.earlier`. Such a report has nothing else.
+        repeats: The passes with an intent in this report that may only be repeating steps.
     """
 
     intents: tuple[CallIntent, ...] = ()
@@ -323,6 +324,7 @@ class CallReport:
     pace: SlotRequest | None = None
     of_cases: WalkerReport | None = None
     of_earlier: EarlierRequest | None = None
+    repeats: tuple[Repeats, ...] = ()
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse", "fail"]
@@ -346,13 +348,15 @@ class CallGrant(NamedTuple):
 class Grants(NamedTuple):
     """The reply to a report: a grant for each of its intents, in their order.
 
-    `items` is how many of a map may start. With 0 it has to stop."""
+    `items` is how many of a map may start. With 0 it has to stop. `repeats` has the new count for each of the
+    report's, or None if that pass has taken another step."""
 
     calls: tuple[CallGrant, ...] = ()
     steps: tuple[StepGrant, ...] = ()
     items: int | ItemLease | CaseLeases = 1
     pace: PaceReply | None = None
     earlier: tuple[EarlierRecord, ...] = ()
+    repeats: tuple[int | None, ...] = ()
 
 
 @record

@@ -219,6 +219,14 @@ class StepEnd:
 
 
 @record
+class Repeats:
+    """A pass of a case that has so far only repeated the first `count` steps of the one before, without any event."""
+
+    place: StepPlace
+    count: int
+
+
+@record
 class StepReport:
     """What an attempt has to say about its tool calls and questions.
 
@@ -239,7 +247,7 @@ class StepReport:
 
 NO_STEPS = StepReport()
 
-check_nested(StepEnd, StepIntent, StepOutcome, StepPlace, StepReport)
+check_nested(Repeats, StepEnd, StepIntent, StepOutcome, StepPlace, StepReport)
 
 
 class StepGrant(NamedTuple):

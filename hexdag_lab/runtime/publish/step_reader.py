@@ -13,6 +13,7 @@ from hexdag_lab.core.base.wording import size
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry
 from hexdag_lab.core.machine.queues.table import graph_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.passes import pass_id_of
 from hexdag_lab.core.machine.steps.record import StepEntry, actions_that_ran
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
 from hexdag_lab.core.runs.question import Question
@@ -187,7 +188,10 @@ class StepReader:
     def _inside(self, entry: StepEntry) -> Iterator[RecordedStep]:
         record = self._state.steps
         scope = record.scope(entry.node, f"{entry.intent.place.scope}/{entry.call or entry.key}")
-        if scope.pass_id < record.entries.get(entry.origin, entry).pass_id:  # those of an earlier, equal call
+        origin = record.entries.get(entry.origin, entry)
+        place = origin.intent.place
+        ran_in = pass_id_of(self._state, origin.node, place) if place.stage else origin.pass_id  # before any take-over
+        if scope.pass_id < ran_in:  # those of an earlier, equal call
             return
         for step in self.of_pass(entries_in(self._state, scope)):
             inner = replace(step, depth=step.depth + 1)

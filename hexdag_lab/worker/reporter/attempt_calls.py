@@ -20,7 +20,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
-from itertools import count
+from itertools import count, zip_longest
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from uuid import uuid4
@@ -41,7 +41,7 @@ from hexdag_lab.core.runs.model_calls import (
     ModelRoute,
 )
 from hexdag_lab.core.runs.shards import ItemLease
-from hexdag_lab.core.runs.steps import NO_STEPS, StepPlace
+from hexdag_lab.core.runs.steps import NO_STEPS, Repeats, StepPlace
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
@@ -451,7 +451,14 @@ class AttemptCalls:
             routes=tuple(filter(None, (self._new_route(handle.request) for handle in handles))),
             steps=self.waits.report(news) if self._has_steps else NO_STEPS,
         )
+        repeating = _repeating(
+            [*(handle.scope for handle in handles), *(each.tracker for each in self.waits.announced)]
+        )
+        if repeating:
+            report = replace(report, repeats=tuple(repeating.values()))
         grants = self._send(report)
+        for tracker, repeated in zip_longest(repeating, grants.repeats):
+            tracker.repeated = repeated
         if self._has_steps:
             self.waits.follow(grants.steps, news)
         for handle, grant in zip(handles, grants.calls, strict=False):
@@ -669,6 +676,16 @@ class AttemptCalls:
         is_first = complaint not in self._complaints
         self._complaints.add(complaint)
         return is_first
+
+
+def _repeating(trackers: list[StepTracker]) -> dict[StepTracker, Repeats]:
+    """Return those passes of restarted cases that have taken no new step yet."""
+    found = {}
+    for tracker in trackers:
+        place = tracker.place
+        if place is not None and place.lease > 1 and tracker is tracker.root and tracker.repeated is not None:
+            found[tracker] = Repeats(place, tracker.repeated)
+    return found
 
 
 def _release_callers(news: list[_News]) -> None:

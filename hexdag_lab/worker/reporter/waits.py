@@ -132,6 +132,11 @@ class AttemptWaits:
         )
         return NO_STEPS if report == NO_STEPS else report
 
+    @property
+    def announced(self) -> Sequence[StepHandle]:
+        """Those in the report that is under way."""
+        return self._announced
+
     def with_idle(self, report: StepReport) -> StepReport:
         """Complete a report that is sent."""
         self._is_known_as_idle = self.is_idle

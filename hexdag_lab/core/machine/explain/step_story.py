@@ -9,6 +9,7 @@ StepEvent = (
     ev.StepReached
     | ev.StepEnded
     | ev.StepsDropped
+    | ev.StepsRepeated
     | ev.ActionsInherited
     | ev.ActionsReleased
     | ev.ActionAdopted

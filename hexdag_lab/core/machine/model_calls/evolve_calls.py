@@ -132,7 +132,8 @@ def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     key = "" if reservation is None else reservation.key
     is_in_pass = reservation is not None and reservation.place is not None
     lost = reservation if e.is_lost else None
-    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, lost, key, is_in_pass))
+    step = reservation.step if reservation is not None and e.source.is_walker else ""
+    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, lost, key, is_in_pass, step))
     if reservation is not None and not e.is_lost:
         state = _record_answer(state, reservation, e)
     return _add_to_pass(state, e.source, e.call)
@@ -179,15 +180,7 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     current = ScopePass.at(state, source.node, call.place, at)
     if current.is_outdated:
         return state
-    progress = current.scope.progress
-    progress = progress._replace(steps=(*progress.steps, receipt.id))
-    if not receipt.error:
-        progress = progress._replace(
-            seen=progress.seen.set(call.step, origin),
-            recent=(*progress.recent, (call.step, origin)),
-            asked_by=origin if len(receipt.tools) > 1 else "",
-            asked_tools=receipt.tools,
-        )
+    progress = current.scope.progress.after_call(receipt, call.step, origin)
     state = current.stored(current.scope._replace(progress=progress))
     asked = current.scope.progress.asked_tools
     return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state

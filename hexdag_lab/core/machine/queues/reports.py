@@ -15,6 +15,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps import waits
 from hexdag_lab.core.machine.steps.announced import REPLACED, drop, is_decided
+from hexdag_lab.core.machine.steps.repeats import answer_repeats
 from hexdag_lab.core.machine.steps.reports import decide_step, record_outcomes
 from hexdag_lab.core.runs.attempt_kind import WALKER
 from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, CaseState, StageEnd, WalkerReport
@@ -46,12 +47,15 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     grants.record_ends(step, m.report)
     for end in () if of_cases is None else of_cases.ends:
         _end_stage(step, end)
-    of_models = _decide_calls(step, m)
-    of_steps = tuple(_decide_step(step, intent, m.worker) for intent in m.report.steps.intents)
+    repeated = answer_repeats(step, m.report)
+    of_models = _decide_calls(step, m, repeated.calls)
+    intents = m.report.steps.intents
+    of_steps = tuple(repeated.steps.get(intent.id) or _decide_step(step, intent, m.worker) for intent in intents)
     waits.wake_decided(step, m.report.steps.waiting)
     leased = None if of_cases is None else _decide_cases(step, m, of_cases)
     pace = None if m.pace is None else decide_pace(step, replace(m, node=_paced_stage(step.state, m)), m.pace)
-    step.act(ef.Answer(m.worker, WALKER, m.fence, m.number, Grants(of_models, of_steps, leased or 0, pace)))
+    reply = Grants(of_models, of_steps, leased or 0, pace, repeats=repeated.counts)
+    step.act(ef.Answer(m.worker, WALKER, m.fence, m.number, reply))
 
 
 # -- steps
@@ -77,10 +81,12 @@ def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
     return decide_step(step, case.stage, intent, worker)
 
 
-def _decide_calls(step: Step, m: ms.CallsReported) -> tuple[CallGrant, ...]:
+def _decide_calls(step: Step, m: ms.CallsReported, repeated: dict[str, CallGrant]) -> tuple[CallGrant, ...]:
     by_stage = defaultdict[str, list[CallIntent]](list)
-    granted = dict[str, CallGrant]()
+    granted = dict(repeated)
     for intent in m.report.intents:
+        if intent.id in repeated:
+            continue
         if _is_too_late(step.state, intent, m.at):
             granted[intent.id] = CallGrant("wait")  # until its walker stops that case
         else:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.machine.event import Event
-from hexdag_lab.core.runs.steps import StepIntent, StepOutcome
+from hexdag_lab.core.runs.steps import StepIntent, StepOutcome, StepPlace
 
 from .record import StepEntry, StepState
 
@@ -49,6 +49,15 @@ class StepEnded(Event):
     step: str
     tool: str
     outcome: StepOutcome
+
+
+@record
+class StepsRepeated(Event):
+    """A pass of a case has repeated the first `count` steps of the one before, and takes them over as its own."""
+
+    node: str
+    place: StepPlace
+    count: int
 
 
 @record

@@ -16,6 +16,8 @@ from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, S
 from .reworded import may_repeat
 from .unmarked_tools import after_announcement, after_receive, note_marked
 
+_NO_TOOLS = ("question", "receive", "refused")
+
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     current = ScopePass.at(state, e.node, e.step.place, e.at)
@@ -30,23 +32,29 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     if e.state == "raised" and e.replays and e.request:
         steps = _declared_failed(steps, steps.entries[e.replays])
 
-    scope = _without_retried(current, entry)
-    scope = _with_step(scope, entry, is_new=entry.id not in state.steps.entries)
+    scope = scope_after(current, entry, is_new=entry.id not in state.steps.entries)
     if e.supersedes:
         scope = scope._replace(expected=())
     if entry.request and (superseded or entry.is_taken_as_done or scope.passed_over):
         scope = scope._replace(passed_over=_passed_over(current, entry, superseded))
-    if e.step.kind not in ("question", "receive", "refused"):
-        scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
+    if e.step.kind not in _NO_TOOLS:
         steps = note_marked(steps, e.node, e.step.name)
-    elif e.step.kind == "receive":
-        scope = scope._replace(progress=after_receive(scope.progress))
     if e.diverges:
         scope = scope._replace(diverged_in=scope.pass_id)
     steps = steps.with_scope(e.node, e.step.place.scope, scope)
     if entry.request:
         steps = steps.with_node(e.node, has_asked=True)
     return state._replace(steps=note_actor(steps, entry))
+
+
+def scope_after(current: ScopePass, entry: StepEntry, *, is_new: bool) -> ScopeRecord:
+    """Return the record of a scope whose pass has reached a step."""
+    scope = _with_step(_without_retried(current, entry), entry, is_new=is_new)
+    if entry.intent.kind == "receive":
+        return scope._replace(progress=after_receive(scope.progress))
+    if entry.intent.kind in _NO_TOOLS:
+        return scope
+    return scope._replace(progress=after_announcement(scope.progress, entry.intent.name))
 
 
 def _in_all_wordings(current: ScopePass, ids: Iterable[str]) -> list[StepEntry]:

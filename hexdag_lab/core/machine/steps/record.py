@@ -13,6 +13,7 @@ from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
+from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.core.runs.steps import StepIntent, StepOutcome
 
 from .replay_rules import RestartCounts
@@ -170,6 +171,18 @@ class PassProgress(NamedTuple):
     asked_tools: tuple[str, ...] = ()
     failed: tuple[str, ...] = ()
     reworded: LayeredMap[str] = LayeredMap({})
+
+    def after_call(self, receipt: CallReceipt, key: str, origin: str) -> PassProgress:
+        """Return the progress after a model call has ended."""
+        progress = self._replace(steps=(*self.steps, receipt.id))
+        if receipt.error:
+            return progress
+        return progress._replace(
+            seen=self.seen.set(key, origin),
+            recent=(*self.recent, (key, origin)),
+            asked_by=origin if len(receipt.tools) > 1 else "",
+            asked_tools=receipt.tools,
+        )
 
 
 @wide

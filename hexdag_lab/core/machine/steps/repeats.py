@@ -1,0 +1,133 @@
+"""Answers the steps that a restarted case only repeats, without journaling each of them again.
+
+A conversation starts again after every long wait, so its journal would otherwise grow with the square of its length.
+
+As long as a new pass announces the very steps of the latest one, in their order, it gets their results, and nothing
+is journaled: its worker keeps the count. Before any other step, one `StepsRepeated` gives it those steps. From there on
+the usual rules decide. Nothing is ever run from here.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.queues.table import leased_case, queue_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.step import Step
+from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReport
+from hexdag_lab.core.runs.steps import Repeats, StepGrant, StepIntent, StepPlace
+
+from .announced import grant_for
+from .passes import pass_id_of, short_digest, stamp_of
+from .record import ScopeRecord, StepEntry
+
+
+class Repeated(NamedTuple):
+    """The answers to those intents of a report that need no decision.
+
+    Attributes:
+        steps: The grants of tools and of `receive`, by the ids of their intents. `calls` has those of models.
+        counts: As in `Grants.repeats`.
+    """
+
+    steps: dict[str, StepGrant]
+    calls: dict[str, CallGrant]
+    counts: tuple[int | None, ...]
+
+
+def answer_repeats(step: Step, report: CallReport) -> Repeated:
+    """Call this before any intent of the report is decided."""
+    steps = dict[str, StepGrant]()
+    calls = dict[str, CallGrant]()
+    counts = list[int | None]()
+    for repeats in report.repeats:
+        found = _match(step.state, repeats, report)
+        if found is None:
+            _take_over(step, repeats)
+            counts.append(None)
+        else:
+            steps |= found.steps
+            calls |= found.calls
+            counts += found.counts
+    return Repeated(steps, calls, tuple(counts))
+
+
+def _latest_pass(state: RunState, place: StepPlace) -> ScopeRecord | None:
+    """Return the record of a scope, if a pass may repeat it: only a crash or a wait has come between them."""
+    case = leased_case(state, place)
+    # Programs of 0.8 may read the replayed steps, but none of them calls `receive`.
+    if case is None or case.stage != place.stage or not case.receives:
+        return None
+    scope = state.steps.scope(place.stage, place.scope)
+    if scope.pass_id > pass_id_of(state, place.stage, place) or scope.stamp != stamp_of(state, place.stage, place):
+        return None
+    return scope
+
+
+def _take_over(step: Step, repeats: Repeats) -> None:
+    place = repeats.place
+    scope = _latest_pass(step.state, place)
+    # A report is repeated until it is answered, so the pass may have begun.
+    if repeats.count and scope is not None and scope.pass_id < pass_id_of(step.state, place.stage, place):
+        step.emit(ev.StepsRepeated, node=place.stage, place=place, count=repeats.count)
+
+
+def _match(state: RunState, repeats: Repeats, report: CallReport) -> Repeated | None:
+    """Return the answers to all intents of one pass; None unless they are the next steps of the latest one."""
+    place = repeats.place
+    scope = _latest_pass(state, place)
+    if scope is None or not state.ledger.models.replay:
+        return None
+    of_steps = [intent for intent in report.steps.intents if intent.place == place]
+    of_models = [intent for intent in report.intents if intent.place == place]
+    steps = dict[str, StepGrant]()
+    calls = dict[str, CallGrant]()
+    count = repeats.count
+    while of_steps or of_models:
+        if count >= len(scope.progress.steps):
+            return None
+        id_ = scope.progress.steps[count]
+        count += 1
+        entry = state.steps.entries.get(id_)
+        call = state.ledger.entries.get(id_)
+        if call is not None and call.receipt.error:  # it has led to nothing
+            continue
+        if entry is not None and of_steps and _is_same_step(state, scope, entry, of_steps[0]):
+            steps[of_steps.pop(0).id] = grant_for(state, entry)
+        elif call is not None and of_models and _is_same_call(state, scope, id_, of_models[0]):
+            calls[of_models.pop(0).id] = CallGrant("replay", call.receipt)
+        else:
+            return None
+    return Repeated(steps, calls, (count,))
+
+
+def _is_same_step(state: RunState, scope: ScopeRecord, entry: StepEntry, intent: StepIntent) -> bool:
+    then = entry.intent
+    if then.kind != intent.kind or intent.is_unreadable or not _is_settled(scope, entry):
+        return False
+    if intent.kind == "receive":
+        case = queue_of(state).cases[intent.place.item]
+        original = state.steps.entries.get(case.receive_at(case.receives_read + intent.number).step)
+        return original is not None and original.key == entry.key
+    is_same_call = (then.key, then.digest) == (intent.key, intent.digest)
+    return is_same_call and (then.subject, then.injected_ids) == (intent.subject, intent.injected_ids)
+
+
+def _is_settled(scope: ScopeRecord, entry: StepEntry) -> bool:
+    """Whether a step is the last word under its key, and nobody has to be asked about it."""
+    if entry.intent.kind == "question" or entry.is_superseded or entry.ran_as is not None or entry.outcome is None:
+        return False
+    latest = scope.tools.get(entry.key), scope.requests.get(entry.key)
+    if entry.state == "rejected":
+        return latest == (None, entry.id)
+    has_value = entry.outcome.value is not None and not entry.outcome.doubt
+    return entry.state in ("done", "raised") and has_value and latest == (entry.id, None)
+
+
+def _is_same_call(state: RunState, scope: ScopeRecord, id_: str, intent: CallIntent) -> bool:
+    call = state.ledger.entries[id_]
+    if intent.is_fresh or intent.agent or not intent.digest or call.step != intent.step:
+        return False
+    answer = state.ledger.answers.get(short_digest(call.source.node, scope.stamp.sample, intent.digest))
+    return answer is not None and answer.call == id_
