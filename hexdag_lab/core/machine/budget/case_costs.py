@@ -167,4 +167,4 @@ def works_without_money(state: RunState) -> bool:
     """Whether a queue is paused for money, and some case can still go on."""
     if state.short is None or not lets_cases_go_on(state):
         return False
-    return bool(count_working(state) or queue_of(state).resumed - unpaid_cases(state))
+    return bool(count_working(state)) or not queue_of(state).resumed <= unpaid_cases(state)

@@ -78,9 +78,11 @@ def _max_new_cases(state: RunState) -> int | None:
     return min((limit for limit in limits if limit is not None), default=None)
 
 
-def _resumed_cases(state: RunState) -> list[CaseRecord]:
+def _returned_cases(state: RunState, version: int) -> Iterator[CaseRecord]:
+    """Yield the waiting cases of a version that have begun and need a walker again, the oldest first."""
     queue = queue_of(state)
-    return [queue.cases[key] for key in queue.resumed - unpaid_cases(state)]
+    unpaid = unpaid_cases(state)
+    return (queue.cases[key] for _, key in queue.returned.get(str(version), ()) if key not in unpaid)
 
 
 def waiting_versions(state: RunState) -> set[int]:
@@ -88,7 +90,7 @@ def waiting_versions(state: RunState) -> set[int]:
     queue = queue_of(state)
     if not lets_cases_go_on(state):
         return set()
-    versions = {case.version for case in _resumed_cases(state) if not case.walker}
+    versions = {version for version in map(int, queue.returned) if any(_returned_cases(state, version))}
     if queue.fresh is not None and _max_new_cases(state) != 0:
         versions.add(state.version)
     return {version for version in versions if _has_inputs(state, version)}
@@ -102,11 +104,12 @@ def is_unloadable(state: RunState, version: int) -> bool:
 def _ready_cases(state: RunState, versions: set[int]) -> Iterator[CaseRecord]:
     """Those that wait in place come first, because their walker may keep the others from its worker."""
     queue = queue_of(state)
-    resumed = sorted(_resumed_cases(state), key=lambda case: case.number)
-    in_place = [case for case in resumed if case.walker]
-    returned = [case for case in resumed if not case.walker and case.version in versions]
+    unpaid = unpaid_cases(state)
+    woken = (key for walker in queue.walkers.values() for key in walker.cases & queue.resumed if key not in unpaid)
+    in_place = sorted(map(queue.cases.__getitem__, woken), key=lambda case: case.number)
+    returned = [_returned_cases(state, version) for version in sorted(versions)]
     fresh = islice(queue.fresh_cases(), _max_new_cases(state)) if state.version in versions else iter(())
-    return chain(in_place, merge(returned, fresh, key=lambda case: case.number))
+    return chain(in_place, merge(*returned, fresh, key=lambda case: case.number))
 
 
 def next_cases(state: RunState, version: int) -> Iterator[CaseRecord]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import bisect_left, insort
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from fractions import Fraction
@@ -100,6 +100,7 @@ class QueueState(NamedTuple):
         changed: How many cases are flagged with `has_changed`. `changed_at` is the time of the latest flag.
         fresh: The waiting cases without a version, by number. Only its first entry is sure to hold.
         resumed: The waiting cases that have a version.
+        returned: Those of them that no walker holds, by version as text: the number and the key of each, in order.
         walkers: By their fences, as text.
         unloadable: By version, as text.
         full_at: When the pool last had no room for a further walker.
@@ -137,6 +138,7 @@ class QueueState(NamedTuple):
     latest: LayeredMap[str] = LayeredMap({})
     deadlines: Heap = None
     holding: frozenset[str] = frozenset()
+    returned: FrozenDict[tuple[tuple[int, str], ...]] = FrozenDict()
 
     @property
     def total(self) -> int:
@@ -266,10 +268,29 @@ class QueueState(NamedTuple):
         # A heap can only lose its first entry, so the others go when they get there.
         while heap is not None and not _is_fresh(table.get(heap.first[1])):
             _, heap = pop(heap)
-        resumed = self.resumed.difference(rows)
-        resumed = resumed.union(key for key, case in rows.items() if case.state == "waiting" and case.version)
+        queue = queue._with_resumed(rows)
         due = _from_first_listener(push(self.deadlines, deadlines), table)
-        return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, resumed=resumed, deadlines=due)
+        return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, deadlines=due)
+
+    def _with_resumed(self, rows: dict[str, CaseRecord]) -> QueueState:
+        """One poll can wake thousands of cases, so neither index is copied for a case that is not in it."""
+        leaving = [self.cases[key] for key in rows if key in self.resumed]
+        joining = [case for case in rows.values() if case.state == "waiting" and case.version]
+        if not leaving and not joining:
+            return self
+        resumed = set(self.resumed)
+        returned = defaultdict(list, {version: list(line) for version, line in self.returned.items()})
+        for case in leaving:
+            resumed.remove(case.key)
+            if not case.walker:
+                line = returned[str(case.version)]
+                del line[bisect_left(line, (case.number, case.key))]
+        for case in joining:
+            resumed.add(case.key)
+            if not case.walker:
+                insort(returned[str(case.version)], (case.number, case.key))
+        lines = {version: tuple(line) for version, line in returned.items() if line}
+        return self._replace(resumed=frozenset(resumed), returned=FrozenDict(lines))
 
     def _with_lines(self, rows: dict[str, CaseRecord]) -> tuple[QueueState, dict[str, CaseRecord]]:
         """Return the table with the lines of groups after some rows have changed, and all rows that this changes."""
