@@ -219,10 +219,11 @@ def journal(scale, rounds):
     sizes = [0]
     with Provider(lambda request: f"answer {len(json.loads(request)['messages'])}") as provider:
         for number in range(4 * quarter):
-            with hx.Lab(pool="inline") as lab:
+            with queue_archive.open_lab(Path.cwd()) as lab:
                 desk = lab.queue("desk", hx.Dag.of(chat), inputs={"url": f"{provider.url}/v1"}, group="id")
                 desk.add({f"m{number}": {"id": "A", "text": f"message {number}"}})
                 desk.wait_for_inbox(PATIENCE)
+                assert desk.state.queue.received == number
                 if (number + 1) % quarter == 0:
                     sizes.append(sum(len(dumps(event)) for event in desk.events()))
     assert len(provider.asked) == read_actions().total() == 4 * quarter, "a call or an action is missing or repeated"

@@ -101,6 +101,7 @@ SENTENCES = [
     (ev.ActionAdopted(1, 0.0, "fit", 1, None), ""),
     (ev.ItemsReturned(1, 0.0, "fit", 1, ()), ""),
     (ev.MatchClosed(1, 0.0, "fit", 1), ""),
+    (ev.StepsRepeated(1, 0.0, "fit", None, 3), ""),
     (ev.ActionsReleased(1, 0.0, "fit", 1, ("old",), "ada"), "ada lets fit act, although it may repeat earlier work"),
     (ev.NodeParked(1, 0.0, "fit", 1), "fit waits in place"),
     (ev.NodeUnparked(1, 0.0, "fit", 1), "fit goes on"),
