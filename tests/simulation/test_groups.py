@@ -20,6 +20,7 @@ PLAYED = (
     "messages edited",
     "silences",
     "results replayed",
+    "StepsRepeated",
     "RequestReplaced",
     "actions with messages",
     "listening cases retried",

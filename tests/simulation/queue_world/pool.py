@@ -3,6 +3,7 @@
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import zip_longest
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
@@ -10,7 +11,7 @@ from hexdag_lab.core.runs.attempt_kind import AttemptKind
 from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, StageEnd, StageResult, WalkerReport
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.core.runs.steps import StepEnd, StepIntent, StepPlace, StepReport, Wake
+from hexdag_lab.core.runs.steps import Repeats, StepEnd, StepIntent, StepPlace, StepReport, Wake
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.testing.desk.pool import DeskPool
 from hexdag_lab.testing.desk.program import DeskProgram, PassFailed, SimPass, lines_of
@@ -36,6 +37,8 @@ class SimWalker(SimReporter):
         self._held = {}
         self._left = set()  # the programs that take no further step
         self._ends = []
+        self._repeated = {}  # by place, as `StepTracker.repeated`
+        self._repeats = ()  # of the report that is under way
         self._known_asking = ()
         self._working = 0  # programs inside an action
         self._is_closing = self._is_over = self._has_news = False
@@ -77,6 +80,8 @@ class SimWalker(SimReporter):
             super()._follow_step(program, intent, grant)
 
     def _follow(self, grants):
+        for repeats, count in zip_longest(self._repeats, grants.repeats):
+            self._repeated[repeats.place] = count
         super()._follow(grants)
         if not isinstance(grants.items, CaseLeases):
             self._wind_down()
@@ -140,7 +145,15 @@ class SimWalker(SimReporter):
         self._ends.clear()
         self._dropped.clear()
         self._number, self._known_asking, self._has_news = next(self._numbers), asking, False
-        self._send(self._number, CallReport(sent(CallIntent), sent(CallReceipt), steps=steps, of_cases=of_cases))
+        self._repeats = tuple(self._repeating(intent.place for intent in sent(CallIntent | StepIntent)))
+        report = CallReport(sent(CallIntent), sent(CallReceipt), steps=steps, of_cases=of_cases, repeats=self._repeats)
+        self._send(self._number, report)
+
+    def _repeating(self, places):
+        for place in places:
+            count = self._repeated.get(place, 0)
+            if place is not None and place.lease > 1 and place.scope == place.root and count is not None:
+                yield Repeats(place, count)
 
 
 class QueuePool(DeskPool):

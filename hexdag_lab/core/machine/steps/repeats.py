@@ -42,14 +42,17 @@ def answer_repeats(step: Step, report: CallReport) -> Repeated:
     calls = dict[str, CallGrant]()
     counts = list[int | None]()
     for repeats in report.repeats:
-        found = _match(step.state, repeats, report)
-        if found is None:
-            _take_over(step, repeats)
-            counts.append(None)
-        else:
+        place = repeats.place
+        if (found := _match(step.state, repeats, report)) is not None:
             steps |= found.steps
             calls |= found.calls
             counts += found.counts
+            continue
+        counts.append(None)
+        if not _is_about_to_begin(step.state, place):
+            calls |= _held_back(step.state, place, report)
+        elif repeats.count and _latest_pass(step.state, place) is not None:
+            step.emit(ev.StepsRepeated, node=place.stage, place=place, count=repeats.count)
     return Repeated(steps, calls, tuple(counts))
 
 
@@ -65,12 +68,20 @@ def _latest_pass(state: RunState, place: StepPlace) -> ScopeRecord | None:
     return scope
 
 
-def _take_over(step: Step, repeats: Repeats) -> None:
-    place = repeats.place
-    scope = _latest_pass(step.state, place)
-    # A report is repeated until it is answered, so the pass may have begun.
-    if repeats.count and scope is not None and scope.pass_id < pass_id_of(step.state, place.stage, place):
-        step.emit(ev.StepsRepeated, node=place.stage, place=place, count=repeats.count)
+def _is_about_to_begin(state: RunState, place: StepPlace) -> bool:
+    """A report is repeated until it is answered, so a copy may come when its pass has begun, or is over."""
+    case = leased_case(state, place)
+    if case is None or case.stage != place.stage:
+        return False
+    return state.steps.scope(place.stage, place.scope).pass_id < pass_id_of(state, place.stage, place)
+
+
+def _held_back(state: RunState, place: StepPlace, report: CallReport) -> dict[str, CallGrant]:
+    """Nothing would release the money for a late copy of a repeated call. One that is still wanted comes again."""
+    if not queue_of(state).terms.group:
+        return {}
+    ids = (intent.id for intent in report.intents if intent.place == place and not intent.agent)
+    return {id_: CallGrant("wait") for id_ in ids if id_ not in state.ledger.open and id_ not in state.ledger.entries}
 
 
 def _match(state: RunState, repeats: Repeats, report: CallReport) -> Repeated | None:
