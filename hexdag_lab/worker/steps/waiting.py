@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import threading
 from collections.abc import Iterator
 from concurrent.futures import Future
@@ -15,6 +16,8 @@ from hexdag_lab.worker.process.task_cancels import watching_cancels
 from .scope import AttemptSuspended, current_scope
 
 POLL_INTERVAL = 0.25  #: seconds; a thread that waits without end cannot be interrupted
+MAX_POLL_INTERVAL = 2.0  #: for one that has waited long, and whose caller cannot cancel it
+SLOWDOWN = 1.5  #: from one poll to the next
 
 
 def wait_in_place(decision: Future[Any]) -> None:
@@ -24,11 +27,15 @@ def wait_in_place(decision: Future[Any]) -> None:
     decision.add_done_callback(lambda _: undecided.release())
     jobs = current_jobs()
     holds_up_exit = bool(jobs) or not threading.current_thread().daemon
+    is_watched = holds_up_exit or asyncio._get_running_loop() is not None
+    interval = POLL_INTERVAL
     with watching_cancels() as raise_if_cancelled, nullcontext() if jobs else _as_waiting_thread():
         with off_the_loop(pauses_tasks=False), ExitStack() as lent:
             for job in jobs:
                 lent.enter_context(job.lending_thread())
-            while not undecided.acquire(timeout=POLL_INTERVAL):
+            while not undecided.acquire(timeout=interval):
+                if not is_watched:  # or a hundred waiting cases would double the CPU time of an idle lab
+                    interval = min(MAX_POLL_INTERVAL, interval * SLOWDOWN)
                 raise_if_cancelled()
                 for job in jobs:
                     job.raise_if_abandoned()
