@@ -17,10 +17,12 @@ import argparse
 import asyncio
 import gc
 import json
+import multiprocessing
 import sqlite3
 import statistics
 import time
 from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing, contextmanager
 from functools import partial
 from importlib.util import find_spec
@@ -293,6 +295,12 @@ def costs_with_done(home, turn):
     return 1000 * statistics.median(messages), 1000 * statistics.median(reads)
 
 
+def in_same_folder(function, *arguments):
+    """The inline pool runs a version only in the working directory in which it was made."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        return process.submit(function, *arguments).result()
+
+
 def done(scale, rounds):
     counts = queue_archive.FEW, max(queue_archive.FEW, round(500 * scale) * 100)
     homes = [Path(name).resolve() for name in ("few", "many")]
@@ -300,7 +308,7 @@ def done(scale, rounds):
         home.mkdir()
         fill(home, count)
     # The stores take turns, so that a slow minute hits them both.
-    turns = [[in_new_process(costs_with_done, home, turn) for home in homes] for turn in range(rounds)]
+    turns = [[in_same_folder(costs_with_done, home, turn) for home in homes] for turn in range(rounds)]
     few, many = (list(map(statistics.median, zip(*costs, strict=True))) for costs in zip(*turns, strict=True))
     print(f"\n| CPU time | {counts[0]:,} done | {counts[1]:,} done | ratio |\n| --- | --- | --- | --- |")
     names = "a message, until its case is done", f"a case that reads {GROUP_SIZE} earlier ones"
