@@ -69,13 +69,14 @@ def compile_without_files() -> None:
 
 
 def _make_cache_optional(caching: Any) -> None:
+    """Let numba compile without its cache, where it would raise because a function has no file to cache beside."""
     usual = caching.Cache.__init__
 
     def init(self: Any, function: Any) -> None:
         try:
             usual(self, function)
         except (OSError, RuntimeError):
-            self._cache_path = None
+            self._cache_path = None  # numba's own `__init__` has failed before it could set this
             self.disable()
 
     caching.Cache.__init__ = init

@@ -292,6 +292,7 @@ class _BlockWriter:
             return offset + sum(len(edit.text) - (edit.end - edit.start) for edit in earlier)
 
         def place(text: ParsedCode, offset: int) -> StatementPlace:
+            """Return the statement at an offset of the edited code. `text` is that cell or module before the edits."""
             index = list(self._model.code).index(text)
             line = code[index].text.count("\n", 0, offset) + 1
             lines = [first_line(node) for node in numbered_statements(code[index])]

@@ -21,13 +21,15 @@ class ValueChange(NamedTuple):
 
 def changed_values(old: NodeSource, new: NodeSource) -> list[ValueChange]:
     """Return the held values that differ."""
-    before, after = _numbered(old.held), _numbered(new.held)
+    before = _numbered(old.held)
+    after = _numbered(new.held)
     return [ValueChange(before[key], value) for key, value in after.items() if before.get(key, value) != value]
 
 
 def is_in_edit(change: ValueChange, old: NodeSource, new: NodeSource) -> bool:
     """Return whether an edit of its owner, or of the class that has it, shows both values already."""
-    old_text, new_text = _text_around(change.old, old), _text_around(change.new, new)
+    old_text = _text_around(change.old, old)
+    new_text = _text_around(change.new, new)
     is_removed = _count(change.old, old_text) > _count(change.old, new_text)
     is_added = _count(change.new, new_text) > _count(change.new, old_text)
     return is_removed and is_added

@@ -66,7 +66,9 @@ def _is_unused_import(node: ast.stmt, used: set[str], own_packages: set[str]) ->
 def loads_within(
     nodes: Sequence[ast.stmt], loads: Sequence[SlowLoad], own_modules: Collection[str]
 ) -> dict[int, SlowLoad]:
-    """Return by index the loads that can stand in for some statements. The modules must be those of the record."""
+    """Return by index the loads that can stand in for some statements, unless later ones need what they touch.
+
+    `own_modules` must be the user's modules of the run that has recorded the loads."""
     if not loads:
         return {}
     found = dict(_with_same_code(nodes, {load.code: load for load in loads}, own_modules))
@@ -74,7 +76,7 @@ def loads_within(
     for index, flow in reversed(list(enumerate(flows_of(nodes)))):
         if index in found and not needed.isdisjoint(found[index].touches):
             del found[index]
-        # A connection that a load has made itself is not there to be closed.
+        # To close a connection is no use of it, unless a load has opened it: a replay would then lack it.
         is_closing = _CLOSES.fullmatch(ast.unparse(nodes[index])) and not _is_made_by(found, nodes, flow.reads)
         if index not in found and not is_closing:
             needed |= flow.reads
