@@ -73,6 +73,7 @@ from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .dry_runs import check_may_start_real_run, check_same_kind
+from .idle_owners import warn_of_idle_owners
 from .inbox import InboxList
 from .inputs import check_start, checked_goal
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
@@ -564,14 +565,21 @@ class Lab:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
         for_tools = tool_policy_of(self.tool_policy if tool_policy is None else tool_policy)
+        for_changes = self.policy if policy is None else policy_of(policy)
+        shipped = shipping.dag(dag)
+        has_planner = goal is not None or any(agent.plans for agent in self._connection.agents.values())
+        may_grow = has_planner or bool(self.catalog) or not dag.nodes
+        warn_of_idle_owners("policy", for_changes, shipped, may_grow=may_grow)
+        if for_tools is not None:
+            warn_of_idle_owners("tool_policy", for_tools, shipped, may_grow=may_grow)
         return runs.start(
             self._connection,
-            shipping.dag(dag),
+            shipped,
             defined_in=defined_in,
             run_id=run_id,
             inputs=inputs,
             schedule=schedule,
-            policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
+            policy=shipping.policy(for_changes),
             tool_policy=None if for_tools is None else shipping.policy(for_tools),
             budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
             goal=checked_goal(goal),

@@ -100,6 +100,11 @@ def tool_changes(dag: Dag, inputs: Mapping[str, ValueRef], change: Changeset) ->
     return ToolChanges(tuple(approvals), tuple(edited))
 
 
+def nodes_by_tool(dag: Dag) -> dict[str, list[str]]:
+    """Return the nodes that reach each marked tool."""
+    return {name: sorted(tool.nodes) for name, tool in _tools_in(dag.nodes.values()).items()}
+
+
 def _tools_in(specs: Iterable[NodeSpec]) -> defaultdict[str, _Tool]:
     tools = defaultdict[str, _Tool](_Tool)
     for spec in specs:
