@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import warnings
 from types import SimpleNamespace
 from typing import NamedTuple
 
@@ -125,3 +127,41 @@ def test_a_private_stage_keeps_the_reason_to_itself():
         desk.wait(PATIENCE)
         check = desk.cases["late"].checks["in_time"]
         assert (check.passed, check.why) == (False, "")
+
+
+@pytest.mark.parametrize(
+    ("answer", "lacks_verdict"),
+    [
+        ({"verdict": "fail"}, True),
+        (SimpleNamespace(ok=False), True),
+        ({"passed": True}, False),
+        (Grade("", passed=True), False),
+        (re.match("a", "a"), False),
+        (np.True_, False),
+        (["a refund"], False),
+        ("PASS", False),
+    ],
+)
+def test_fields_without_a_verdict_pass_and_are_marked(answer, lacks_verdict):
+    check = read_answer(answer)
+    assert (check.passed, check.lacks_verdict) == (True, lacks_verdict)
+
+
+def not_ok(tickets):
+    return {"ok": False}
+
+
+@pytest.mark.slow
+def test_a_test_that_always_passes_is_named_once_and_on_the_card():
+    with hx.Lab(pool="inline", store="memory://", owner=ME) as lab:
+        desk = lab.queue("desk", hx.Dag.of(solve), tests=[not_ok, in_time])
+        desk.add({"new": 5, "old": 200})
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            desk.wait(PATIENCE)
+            desk.wait(PATIENCE)
+        assert ["not_ok" in str(each.message) for each in caught if each.category is UserWarning] == [True]
+        assert desk.cases["new"].tests == {"not_ok": True, "in_time": True}
+        change = desk.set_params("solve", {"max_days": 31})
+        change.test().wait(PATIENCE)
+        assert change.to_markdown().count("always passes") == 1

@@ -59,6 +59,7 @@ class CaseRun:
         is_estimate: Whether `price` and `paid` are upper bounds.
         failures: The reasons of the tests that it fails, if they give one.
         votes: One for each call of an action, also if that was rejected.
+        without_verdict: The tests that it has passed only because their answers have no verdict.
     """
 
     outcome: Literal["done", "failed", "not_checked"] = "done"
@@ -75,6 +76,7 @@ class CaseRun:
     is_estimate: bool = False
     failures: FrozenDict[str] = FrozenDict()
     votes: tuple[VoteNeed, ...] = ()
+    without_verdict: tuple[str, ...] = ()
 
 
 @record

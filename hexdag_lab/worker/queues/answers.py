@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sized
+from dataclasses import is_dataclass
 from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
@@ -33,7 +34,8 @@ def read_answer(answer: Any) -> CaseCheck:
     if isinstance(verdict, str) and (failing := _FAILING_TEXT.match(verdict)):
         return CaseCheck(False, why or failing["reason"].strip())
     if verdict:
-        return CaseCheck(True)  # a queue would keep a reason in memory for each of its cases
+        # It has no reason, which a queue would keep in memory for each of its cases.
+        return CaseCheck(True, lacks_verdict=_is_record(verdict))
     return CaseCheck(False, why)
 
 
@@ -50,6 +52,15 @@ def _split(answer: Any) -> tuple[Any, Any]:
     if _is_pair(answer):
         return answer[0], answer[1]
     return answer, None
+
+
+def _is_record(verdict: Any) -> bool:
+    """Whether it has fields, and is true whatever they say. A list, or the match of a pattern, is meant to be true."""
+    if hasattr(type(verdict), "__bool__"):
+        return False
+    if isinstance(verdict, Mapping) or hasattr(verdict, "_fields"):
+        return True
+    return not isinstance(verdict, Sized) and (is_dataclass(verdict) or hasattr(verdict, "__dict__"))
 
 
 def _is_pair(answer: Any) -> bool:

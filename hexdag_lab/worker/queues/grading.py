@@ -88,6 +88,7 @@ def grade(
         actions=tuple(call.for_diff() for call in run.actions),
         results=FrozenDict({stage: digest_of(result) for stage, result in results.items()}),
         result_facts=digest_of(strip_wording(results)),
+        without_verdict=tuple(name for name, check in checks.items() if check.lacks_verdict),
     )
 
 
@@ -127,7 +128,7 @@ class _TestThread(threading.Thread):
             with scope.entered():
                 check = self.call.run(self._answer)
             if is_private:  # its reason may quote the case
-                check = CaseCheck(check.passed)
+                check = replace(check, why="")
         except BaseException as error:  # the user's code, which may even exit
             check = CaseCheck(None, type(error).__name__ if is_private else _describe(error) + self._skipped_note())
         # A test that has caught a refusal has gone on with a wrong value.
