@@ -19,6 +19,9 @@ RUNS = {
     "+": CaseRun(tests={"fair": True}),
     "-": CaseRun(tests={"fair": False}),
     "!": CaseRun(tests={"fair": None}),
+    "P": CaseRun(why="buggy: TypeError", tests={"fair": True, "buggy": None}),
+    "F": CaseRun(why="buggy: TypeError", tests={"fair": False, "buggy": None}, failures={"fair": "over cap"}),
+    "B": CaseRun(tests={"fair": True, "buggy": True}),
     "x": CaseRun("failed", "KeyError"),
     "?": CaseRun("not_checked", "an outage"),
     "R": CaseRun(meets_rating=True, tests={"fair": True}),
@@ -62,6 +65,16 @@ def with_runs(test, side, **fields):
         ("drawn", "/?", "not_checked"),
         ("drawn", "++/-?", "not_checked"),
         ("drawn", "+/!", "not_checked"),
+        ("drawn", "/F", "running"),
+        ("drawn", "P/F", "running"),
+        ("drawn", "PPPP/FFFF", "broken"),
+        ("drawn", "PPPP/xxxx", "broken"),
+        ("good", "BBBB/FFFF", "broken"),
+        ("drawn", "/P", "not_checked"),
+        ("drawn", "P/P", "not_checked"),
+        ("drawn", "F/F", "not_checked"),
+        ("drawn", "F/P", "not_checked"),
+        ("drawn", "PP/FP", "not_checked"),
         ("bad", "wwww/rrrr", "fixed"),
         ("bad", "W/r", "same"),
         ("good", "rrrr/WWWW", "broken"),
@@ -71,6 +84,12 @@ def with_runs(test, side, **fields):
 def test_a_case_is_fixed_or_broken_only_if_all_runs_agree(role, runs, status):
     assert tally_case(case(runs, role)).status == status
     assert bool(runs_needed(case(runs, role))) == (status == "running")
+
+
+def test_a_test_that_raises_hides_no_break_and_tilts_no_verdict():
+    test = summary(["PPPP/FFFF"] * 6 + ["F/P"] * 20)
+    assert (len(test.broken), test.verdict) == (6, "unchecked")
+    assert test.tallies["0"].why == "fair: over cap"
 
 
 def test_kept_runs_of_the_current_version_are_not_paid_again():

@@ -11,10 +11,12 @@ Neither side is ever compared with the recording, and rated cases stay out of th
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from math import sqrt
 from statistics import NormalDist
 from typing import Literal, NamedTuple
 
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.runs.case_runs import CaseRun, CaseSide, ComparedCase
 from hexdag_lab.core.runs.sandbox import Measure
@@ -53,6 +55,35 @@ def runs_needed(case: ComparedCase) -> tuple[CaseSide, ...]:
 
 
 def tally_case(case: ComparedCase) -> CaseTally:
+    """Return what the runs of a case show. A test without an answer may hide a fix, but never a break."""
+    tally = _tally_runs(case)
+    if tally.status != "not_checked" or not case.proposed:
+        return tally
+    answered = _without_open_tests(case)
+    if is_right(answered, answered.proposed[0]):
+        return tally
+    by_others = _tally_runs(answered)
+    return by_others if by_others.status in ("running", "broken") else tally
+
+
+def _without_open_tests(case: ComparedCase) -> ComparedCase:
+    """Return the case without the tests that have given no answer in one of its runs."""
+    runs = (*case.current, *case.proposed)
+    open_tests = {name for run in runs for name, has_passed in run.tests.items() if has_passed is None}
+
+    def without(run: CaseRun) -> CaseRun:
+        if run.outcome != "done":
+            return run
+        tests = FrozenDict({name: has_passed for name, has_passed in run.tests.items() if name not in open_tests})
+        if run.meets_rating is False:
+            return replace(run, tests=tests)
+        reasons = (f"{name}: {why}" for name, why in run.failures.items())
+        return replace(run, tests=tests, why=next(reasons, ""))
+
+    return replace(case, current=tuple(map(without, case.current)), proposed=tuple(map(without, case.proposed)))
+
+
+def _tally_runs(case: ComparedCase) -> CaseTally:
     """Read the runs of a case pair by pair, until they settle it."""
     current: tuple[bool, ...] = ()
     proposed: tuple[bool, ...] = ()
@@ -122,9 +153,10 @@ def rule_on_cases(cases: Collection[ComparedCase], earlier_looks: int) -> Ruling
     drawn = [case for case in cases if case.role == "drawn"]
     if not drawn:
         return Ruling("unchecked", "A verdict needs done cases that are not rated, and that the proposer has not seen.")
-    checked = [case for case in drawn if tally_case(case).current]
+    # Of the cases with an open test, only the broken ones have a tally, so they would tilt the verdict.
+    checked = [case for case in drawn if _tally_runs(case).current]
     if not checked:
-        return Ruling("unchecked", "None of the drawn cases could be checked.")
+        return Ruling("unchecked", "None of the drawn cases could be checked in full.")
     tests = {name for case in checked for name in _deciding_tests(case)} - judges_in(cases)
     if not tests:
         return Ruling("unchecked", "A verdict needs a test that calls no model: pass tests=[…] to lab.queue.")
