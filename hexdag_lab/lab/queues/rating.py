@@ -7,6 +7,7 @@ import json
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from decimal import Decimal
 from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
@@ -59,9 +60,20 @@ def _plain_expect(expect: object) -> dict[str, Any]:
     if not isinstance(expect, Mapping | None):
         raise SchemaError(f"expect must be a dict, {EXAMPLE}, not {brief(expect)}")
     try:
-        return dict(describe(expect or {}))
+        return dict(describe(_with_numbers(expect or {})))
     except Undescribable as error:
         raise SchemaError(f"expect takes plain values, not a {error}; write a rule as one of tests=[…]") from None
+
+
+def _with_numbers(value: Any) -> Any:
+    """A `Decimal` would be stored as text, and "45" is not "45.00". Real texts stay, as "3.10" is not "3.1"."""
+    if isinstance(value, Mapping):
+        return {name: _with_numbers(inner) for name, inner in value.items()}
+    if isinstance(value, list | tuple) and not hasattr(value, "_fields"):
+        return [_with_numbers(inner) for inner in value]
+    if isinstance(value, Decimal) and value.is_finite() and Decimal(repr(float(value))) == value:
+        return float(value)
+    return value
 
 
 def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
