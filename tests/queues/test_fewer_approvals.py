@@ -165,6 +165,13 @@ def test_a_limit_that_was_approved_earlier_is_not_blamed_on_the_next_change(paya
     assert (payables.card.alerts, payables.card.test["tone"]) == ((), "ok")
 
 
+def test_an_untested_change_names_the_action_that_it_edits(payables):
+    payables.open(over(1000))
+    payables.propose(over(1000))
+    assert "pay" not in payables.card.test["headline"]
+    assert "It edits the code of pay" in payables.propose(over(1000), factor=100).to_markdown()
+
+
 def test_a_test_says_beside_its_headline_that_it_has_not_run_an_edited_action(payables):
     payables.open(over(1000))
     assert payables.propose(over(1000), factor=100).test().fixed == ["small"]

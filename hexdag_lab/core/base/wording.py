@@ -25,6 +25,12 @@ def number(value: float) -> str:
     return f"{value:,.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:,.6g}"
 
 
+def spell_sum(total: float) -> str:
+    """Return "8,202", "480.10" or "0.125". A sum may be money, so it never has just one decimal."""
+    text = f"{total:,.15g}"
+    return f"{text}0" if text[-2:-1] == "." else text
+
+
 def dollars(amount: Fraction | float) -> str:
     """Return "$0.41". An amount under a cent keeps two digits, as in "$0.0031"."""
     value = float(amount)

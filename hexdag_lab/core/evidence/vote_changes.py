@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
+from hexdag_lab.core.base.wording import spell_sum
 from hexdag_lab.core.runs.case_runs import ComparedCase, VoteNeed
 
 VoteShift = Literal["loses", "gains", "raises", "keeps"]
@@ -78,4 +79,4 @@ def describe_sums(calls: Iterable[VotedCall]) -> str:
     for call in calls:
         for name, amount in call.amounts.items():
             sums[name] += amount
-    return ", ".join(f"{name} {round(total, 6):,.15g}" for name, total in sorted(sums.items()))
+    return ", ".join(f"{name} {spell_sum(round(total, 6))}" for name, total in sorted(sums.items()))

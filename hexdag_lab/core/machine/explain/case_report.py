@@ -11,7 +11,7 @@ from typing import Literal
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import counted, dollars, first_few, shortened, spell_cost
+from hexdag_lab.core.base.wording import counted, dollars, first_few, listed, shortened, spell_cost, spell_sum
 from hexdag_lab.core.evidence.case_summary import CasesSummary, ComparedRow
 from hexdag_lab.core.machine.case_tests.results import has_new_criteria, summary_of, test_of, why_outdated
 from hexdag_lab.core.machine.queues.case_offer import budget_note
@@ -20,7 +20,7 @@ from hexdag_lab.core.proposals.proposal import Proposal
 
 MAX_NAMED = 5  #: keys in a line
 MAX_REASONS = 3  #: why cases are not checked
-MAX_REASON = 200  #: characters
+MAX_REASON = 500  #: characters; the advice of a refusal comes last
 
 CaseTone = Literal["", "ok", "warn", "bad"]
 
@@ -82,7 +82,7 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     test = test_of(state, proposal.id)
     summary = summary_of(state, proposal.id)
     if test is None or summary is None:
-        return None if proposal.terminal else {**UNTESTED, "about": budget_note(state)}
+        return None if proposal.terminal else _untested(state, proposal)
     paid = spell_cost(test.paid, is_estimate=any(test.estimates.values()))
     price = f", for {paid}" if test.paid else ""
     report = CaseReport(
@@ -112,6 +112,14 @@ def case_report(state: RunState, proposal: Proposal) -> CaseReport | None:
     return report
 
 
+def _untested(state: RunState, proposal: Proposal) -> CaseReport:
+    headline = UNTESTED["headline"]
+    if proposal.edited_actions:
+        actions = listed(proposal.edited_actions, most=MAX_NAMED)
+        headline += f" It edits the code of {actions}. Read that: even a test never runs an action."
+    return {**UNTESTED, "headline": safe_line(headline), "about": budget_note(state)}
+
+
 def _tone_of(summary: CasesSummary) -> CaseTone:
     """Only a gain is green."""
     if summary.broken or summary.verdict == "worse":
@@ -131,8 +139,8 @@ def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
         differing = sorted(row.differing, key=partial(_is_only_reworded, summary, row.name))
         yield {
             "label": safe_line(row.label),
-            "current": f"{row.current:,.15g}" if is_checked else "?",
-            "proposed": f"{row.proposed:,.15g}" if is_checked else "?",
+            "current": spell_sum(row.current) if is_checked else "?",
+            "proposed": spell_sum(row.proposed) if is_checked else "?",
             "tone": _row_tone(summary, row),
             "note": safe_line(row.note),
             "keys": list(dict.fromkeys([*differing, *row.keys])),
