@@ -680,12 +680,12 @@ class AttemptCalls:
 
 def _repeating(trackers: list[StepTracker]) -> dict[StepTracker, Repeats]:
     """Return those passes of restarted cases that have taken no new step yet."""
-    found = {}
+    by_tracker = {}
     for tracker in trackers:
         place = tracker.place
         if place is not None and place.lease > 1 and tracker is tracker.root and tracker.repeated is not None:
-            found[tracker] = Repeats(place, tracker.repeated)
-    return found
+            by_tracker[tracker] = Repeats(place, tracker.repeated)
+    return by_tracker
 
 
 def _release_callers(news: list[_News]) -> None:

@@ -43,10 +43,10 @@ def answer_repeats(step: Step, report: CallReport) -> Repeated:
     counts = list[int | None]()
     for repeats in report.repeats:
         place = repeats.place
-        if (found := _match(step.state, repeats, report)) is not None:
-            steps |= found.steps
-            calls |= found.calls
-            counts += found.counts
+        if (matched := _match(step.state, repeats, report)) is not None:
+            steps |= matched.steps
+            calls |= matched.calls
+            counts += matched.counts
             continue
         counts.append(None)
         if not _is_about_to_begin(step.state, place):
