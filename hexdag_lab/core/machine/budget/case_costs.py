@@ -1,6 +1,7 @@
 """The money of a queue's cases.
 
 A stage's `cost=` is charged at its end, but set aside when its case begins. So a case that has begun can pay for it.
+One that listens gives that money back, and goes on only once there is enough again.
 """
 
 from __future__ import annotations
@@ -58,10 +59,37 @@ def affordable_cases(state: RunState) -> int | None:
     """Return how many further cases may begin; None if the budget does not limit that."""
     if state.short is not None:
         return 0
-    if state.budget is None or state.budget.cost is None or not (price := case_price(state)):
+    if (left := _unpromised_money(state)) is None:
         return None
-    left = state.budget.cost - state.paid_of_budget - state.ledger.held - promised_to_cases(state)
-    return max(0, min(left // price, queue_of(state).total))
+    return max(0, min(left // case_price(state), queue_of(state).total))
+
+
+def _unpromised_money(state: RunState) -> Fraction | None:
+    """Return None if the budget does not limit the `cost=` of stages."""
+    if state.budget is None or state.budget.cost is None or not case_price(state):
+        return None
+    return state.budget.cost - state.paid_of_budget - state.ledger.held - promised_to_cases(state)
+
+
+def _unfunded_listeners(state: RunState) -> set[str]:
+    """Return the woken cases whose money has gone to others while they listened. The oldest go on first."""
+    queue = queue_of(state)
+    if not queue.terms.group or not queue.resumed:
+        return set()
+    left = _unpromised_money(state)
+    if left is None or left >= 0:
+        return set()
+    stages = graph_of(state).stages
+    woken = (case for case in map(queue.cases.__getitem__, queue.resumed) if case.listeners and case.stage in stages)
+    unfunded = set()
+    for case in sorted(woken, key=lambda case: case.number, reverse=True):
+        if left >= 0:
+            break
+        price = sum(state.dag.nodes[stage].cost for stage in stages[stages.index(case.stage) :])
+        if price:
+            unfunded.add(case.key)
+            left += price
+    return unfunded
 
 
 def finishable_cases(state: RunState) -> int | None:
@@ -106,9 +134,11 @@ def granted_today(state: RunState) -> Fraction:
 def lacks_money_to_begin(state: RunState) -> bool:
     """Running cases may still give money back, by skipping a stage."""
     queue = state.queue
-    if queue is None or queue.fresh is None or queue.count("running"):
+    if queue is None or queue.count("running"):
         return False
-    return affordable_cases(state) == 0
+    if queue.fresh is not None and affordable_cases(state) == 0:
+        return True
+    return bool(_unfunded_listeners(state))
 
 
 def money_for_next_case(state: RunState) -> Fraction:
@@ -152,8 +182,9 @@ def lets_cases_go_on(state: RunState) -> bool:
 
 
 def unpaid_cases(state: RunState) -> frozenset[str]:
-    """Return the cases that wait for the end of a pause for money. They take no room."""
-    return frozenset() if state.short is None else state.ledger.refused_cases
+    """Return the cases that wait for more money. They take no room."""
+    refused = frozenset[str]() if state.short is None else state.ledger.refused_cases
+    return refused | _unfunded_listeners(state)
 
 
 def count_working(state: RunState) -> int:
