@@ -231,7 +231,7 @@ class _AnyioJob(PoolJob):
 
     def raise_if_abandoned(self) -> None:
         # By default, anyio holds a cancellation back until the thread has ended.
-        if _here.job is self:
+        if getattr(_here, "job", None) is self:  # another thread may ask too
             self._backend.check_cancelled()
         if self.is_cancelled or self._task.cancelling() > self._cancels:
             raise WaitAbandoned

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import timedelta
 from decimal import Decimal
 from numbers import Real
@@ -15,6 +18,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.pickling.pickler import Classes, made_of
 from hexdag_lab.serialization import stored
+from hexdag_lab.worker.process.jobs import WaitAbandoned, current_jobs
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
 
 from .scope import StepScope
@@ -53,16 +57,19 @@ def receive(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:
     if scope.is_over:
         raise NotAllowed("a thread cannot receive after its stage has ended", rule="step", fix="join it first")
 
-    number = calls.take_count(RECEIVE, key_of=str)
     arguments = json.dumps({} if seconds is None else {"seconds": seconds})
-    handle = scope.announce(kind="receive", name=RECEIVE, number=number, seconds=seconds, arguments=arguments)
-    try:
-        grant = wait(handle.decision)
-        scope.obey(grant, "receive has no messages")
-    except BaseException:
-        calls.free_count(RECEIVE, number)  # if it has got a message after all, the next call reads that
-        scope.abandon(handle)
-        raise
+    with _after_abandoned_calls(scope):
+        number = calls.take_count(RECEIVE, key_of=str)
+        handle = scope.announce(kind="receive", name=RECEIVE, number=number, seconds=seconds, arguments=arguments)
+        try:
+            grant = wait(handle.decision)
+            scope.obey(grant, "receive has no messages")
+            for job in current_jobs():  # or a message that has come at once would go to nobody
+                job.confirm_caller()
+        except BaseException:
+            calls.free_count(RECEIVE, number)  # if it has got a message after all, the next call reads that
+            scope.abandon(handle)
+            raise
     scope.close(handle)
     calls.receives = max(calls.receives, number + 1)
 
@@ -70,6 +77,24 @@ def receive(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:
     value = grant.outcome.value
     assert value is not None
     return read_value(value, calls.attempt.link, scope.attempt.classes)
+
+
+@contextmanager
+def _after_abandoned_calls(scope: StepScope) -> Iterator[None]:
+    """A thread needs a moment to notice that its caller has timed out. The next call has to take its position."""
+    for has_ended, jobs in scope.receivers.copy().items():
+        try:
+            for job in jobs:
+                job.confirm_caller()
+        except WaitAbandoned:
+            has_ended.wait()
+    has_ended = threading.Event()
+    scope.receivers[has_ended] = current_jobs()
+    try:
+        yield
+    finally:
+        del scope.receivers[has_ended]
+        has_ended.set()
 
 
 def _receive_at_once(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:

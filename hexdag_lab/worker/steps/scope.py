@@ -24,6 +24,7 @@ from hexdag_lab.model_calls.exchange import wait
 from hexdag_lab.model_calls.recorder import Recorder, current_steps, in_scope
 from hexdag_lab.pickling.pickler import Classes
 from hexdag_lab.support.step_handles import Decision, StepHandle, new_id
+from hexdag_lab.worker.process.jobs import PoolJob
 from hexdag_lab.worker.process.withdrawal import Withdrawal
 from hexdag_lab.worker.reporter.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from hexdag_lab.worker.reporter.waits import Abandoned
@@ -193,6 +194,7 @@ class StepScope:
         child_file: In a dry run, where its child processes list their calls.
         silences: In a dry run, how many it has got. `has_dry_message` is whether it has got its `dry_run=`.
         would_listen: Whether it ends there, whatever the code makes of it.
+        receivers: For each call of `receive` under way, what is set at its end, and the jobs in which it runs.
         at_end: What is called when its code has ended, while it can still take steps.
     """
 
@@ -215,6 +217,7 @@ class StepScope:
     tries: Counter[str] = field(default_factory=Counter)
     child_file: str = ""
     silences: int = 0
+    receivers: dict[threading.Event, list[PoolJob]] = field(default_factory=dict)
     has_dry_message: bool = False
     would_listen: bool = False
     at_end: list[Callable[[], None]] = field(default_factory=list)
