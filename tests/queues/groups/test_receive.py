@@ -240,3 +240,18 @@ def test_a_marked_tool_cannot_receive(lab, book):
     add(desk, message("A", 1))
     until_state(desk, "A/1", "failed")
     assert "mark only the sending" in desk.cases["A/1"].error
+
+
+def test_the_markdown_of_a_reworded_mail_says_what_was_sent_before(lab, book):
+    @hx.node(each="mails", name="ask")
+    def reworded(first, book):
+        mail(book, hx.context().item, "what is the order's number?")
+
+    desk = open_desk(lab, book, ask)
+    add(desk, message("A", 1))
+    desk.wait(PATIENCE)
+    change_to(desk, reworded)
+    desk.retry(items=["A/1"])
+    (call,) = desk.wait_for_inbox(PATIENCE)
+    assert "may repeat an action" in call.to_markdown()
+    assert "which order?" in call.to_markdown()
