@@ -125,7 +125,7 @@ def test_without_a_sandbox_the_base_runs_after_a_yes_and_the_kept_report_shows_t
     tmp_path,
     monkeypatch,
 ) -> None:
-    for module in ("check", "driver.first_stage", "driver.reruns"):
+    for module in ("check", "judging.first_stage", "judging.reruns"):
         monkeypatch.setattr(f"hexdag_lab.judge.plain_files.{module}.obstacle", lambda: "this kernel has no Landlock")
     searches = []
     monkeypatch.setattr(cell_search, "screens", SimpleNamespace(show=lambda search, _: searches.append(search)))
