@@ -34,6 +34,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Request
 from hexdag_lab.core.proposals.steer import Steer
 from hexdag_lab.core.proposals.tool_call import only_by_its_node, takes_no_arguments
 from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
 from hexdag_lab.runtime.publish.call_messages import message_alerts
 from hexdag_lab.runtime.publish.feed import Feed
@@ -107,13 +108,16 @@ class ProposalHandle(ProposalView):
         self._connection, self._run_id, self._id = connection, run_id, id_
         self._pin = connection.feed(run_id).pin()  # keeps the run in memory
         self._viewer = connection.owner.id
-        self._read = connection.client.reader(run_id)
         if id_ not in self._state.proposals:
             raise unknown_id("proposal", id_, run_id, self._state.proposals)
 
     @property
     def _state(self) -> RunState:
         return self._connection.feed(self._run_id).state
+
+    def _read(self, node: str, fence: int, value: ValueRef) -> Any:
+        """The reader is not kept: the digest of a function that uses this handle would walk the whole lab."""
+        return self._connection.client.reader(self._run_id)(node, fence, value)
 
     @property
     def _proposal(self) -> Proposal:
