@@ -59,12 +59,12 @@ class CardOutline:
 
     @cached_property
     def terms(self) -> StudyTerms | None:
-        """What an approval allows, if the proposal opens a study."""
+        """The limits of the study that the proposal opens, if any."""
         return study_terms_in(self.state, self.proposal)
 
     @cached_property
     def evidence(self) -> Evidence | None:
-        """What was measured, if a study has made the proposal."""
+        """The measurements of the study that made the proposal, if any."""
         return evidence_now(self.state, self.proposal)
 
     @cached_property
@@ -89,5 +89,5 @@ class CardOutline:
 
     @cached_property
     def standing(self) -> tuple[str, ...]:
-        """What the proposal waits for, how newer versions affect it, and its rivals."""
+        """Notes on its progress: waits, the effect of newer versions, and competing proposals."""
         return (*standing(self.state, self.proposal, self.viewer), *rival_notes(self.state, self.proposal))
