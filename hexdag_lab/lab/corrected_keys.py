@@ -84,6 +84,7 @@ def _live_specs(dag: Dag, names: Iterable[str]) -> Iterator[tuple[str, NodeSpec]
 
 
 def _differs_only_in_keys(stored: NodeSpec, live: NodeSpec, shipping: Shipping) -> bool:
+    """Whether the notebook's node is the stored one with other API keys, and no other change."""
     if stored.digest == live.digest:  # a digest leaves out what is passed as `api_key=`
         if not (live.code.has_keys and stored.blob):
             return False

@@ -86,6 +86,7 @@ def read_inputs(dag: Dag, texts: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _read_input(dag: Dag, key: str, text: str) -> Any:
+    """The value of `--input key=text`, converted to the type that the nodes which take it declare."""
     node, dot, param = key.partition(".")
     takers = {name: free for name in dag for free in _free(dag, name) if dag.nodes[name].input_for(free) == key}
     if dot:

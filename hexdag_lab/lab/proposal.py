@@ -392,6 +392,7 @@ class ProposalHandle(ProposalView):
         return Voted("; ".join(remarks)) if remarks else None
 
     def _what_is_covered(self) -> str:
+        """Say how many calls the answer "it was done" has settled, and how many are left."""
         state, call = self._state, self._proposal.call
         assert call is not None
         answer = self._proposal.other or self._id

@@ -302,6 +302,7 @@ class Queue(Run):
             warn_user(safe(text), UserWarning)
 
     def _outcome(self) -> dict[str, Any]:
+        """What `wait()` returns: the results so far, with a warning for failed cases and polls."""
         self._connection.surroundings.warn(self.id)
         view = self.view
         if view.status is RunStatus.CANCELLED:

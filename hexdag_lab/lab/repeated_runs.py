@@ -26,6 +26,7 @@ def warn_of_repeats(connection: Connection, dag: Dag, inputs: Mapping[str, Value
 
 
 async def _repeated_work(store: Store, dag: Dag, inputs: Mapping[str, ValueRef], *, is_interactive: bool) -> str:
+    """A warning if nodes of `dag` have acted on the same inputs in a recent run, or else ""."""
     runs = (await run_ids(store))[-MAX_EARLIER_RUNS:][::-1]
     summaries = await values_of(store, [store_schema.summary(run) for run in runs])
     for run, summary in zip(runs, summaries, strict=True):

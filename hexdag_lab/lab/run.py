@@ -526,6 +526,7 @@ class Run:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
+        """The async form of `wait()`: wait for the run to rest, recompute lost results, and return them all."""
         on_feed = partial(awaited, self.feed, stuck=people_only, enough=has_all_results)
         wait_until = partial(SpendingAnswers(self._connection, self.id).awaited, on_feed)
         state = await wait_until(_rests)

@@ -196,6 +196,7 @@ class TextEditor:
         return change
 
     def _node(self, name: str, source: str, params: Mapping[str, Any], texts: Mapping[str, str]) -> NodeSpec:
+        """Check the source text of a node, and make its spec, with the definitions that the text relies on."""
         old = self._dag.nodes.get(name)
         function = entry_function(source, name, old)
         values = {**(own_params(old) if old is not None else {}), **params}

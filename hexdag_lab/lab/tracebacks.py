@@ -64,6 +64,7 @@ def as_in_jupyter(kind: str, message: str, trace: str, notes: Iterable[str] = ()
 
 
 def _frame(text: str) -> str:
+    """One frame of a traceback as Jupyter shows it: the cell, and the lines around the failing one."""
     first, _, source = text.partition("\n")
     found = FRAME.fullmatch(first)
     if found is None:

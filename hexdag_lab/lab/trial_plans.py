@@ -53,6 +53,7 @@ def plan_for_code(view: RunView, change: Changeset, nodes: list[str], items: int
 
 
 def rewind_of(view: RunView, plan: TrialPlan, from_step: int, result: Any, keep: Callable[[Any], ValueRef]) -> Rewind:
+    """The recorded steps that a trial replays before `from_step`, and the `result` that replaces that step's."""
     steps = _steps_to_rewind(view, plan)
     last = len(steps) if result is AS_RECORDED else len(steps) - 1
     if type(builtin(from_step)) is not int or not 0 <= from_step <= last:

@@ -161,6 +161,7 @@ class _StoredScores:
                     yield found.fingerprints.tobytes()
 
     def _scored(self, number: int, name: str, rec: NodeRecord, objective: Ranking) -> _Scored:
+        """Read the score of node `name` in version `number`, with the reason if it cannot be compared."""
         metric = objective.metric
         is_score = journaled_direction(rec, metric) is not None
         scored = _Scored(name, metric, journaled_metric(rec, metric), is_score=is_score, best=objective.best)
@@ -263,6 +264,7 @@ def _other_direction(before: _Scored, after: _Scored, old: int, new: int) -> str
 
 
 def _without_verdict(before: _Scored, after: _Scored) -> Evidence:
+    """Evidence that has only the two scores."""
     named = after if after.is_score else before
     score = after.score if after.score is not None else before.score
     is_same_size = before.score is None or after.score is None or before.score.rows == after.score.rows
@@ -311,6 +313,7 @@ def _differ_in_seeds(view: RunView, old: int, new: int) -> bool:
 def _with_verdict(
     evidence: Evidence, before: Score, after: Score, passes: PairedPasses | None, is_only_seeds: bool
 ) -> Evidence:
+    """Add the interval and the verdict to `evidence`, or the reason why there is none."""
     uses = evidence.holdout_uses
     confidence = confidence_for(uses, folds=None)
     if passes is None:

@@ -138,6 +138,7 @@ def seat_guests(connection: Connection, run_ids: Iterable[str] = ()) -> None:
 
 
 def _seat_in(connection: Connection, run_id: str, guests: dict[str, Invited]) -> None:
+    """Make the invited guests members of a run, and remove those whose token was withdrawn."""
     state = connection.read(run_id)
     for name, found in guests.items() if not state.finished else ():
         seat = state.seats.get(name)

@@ -259,6 +259,7 @@ class BlobPlace:
         return sqlite_path(self._url) is not None and await self._store.get(store_schema.LAB) is None
 
     async def _record(self) -> None:
+        """Write the blobs' address to the store, unless it is there already. The default place needs none."""
         url = getattr(self.blobs, "url", "")
         beside = url == self._default.url and sqlite_path(self._url) is not None
         path = None if beside else self._path()

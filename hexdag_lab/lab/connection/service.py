@@ -146,6 +146,7 @@ class Service:
                 self._say(f"resumes {', '.join(going_on)}")
 
     async def _unfinished(self) -> list[str]:
+        """The ids of the runs and studies that have not ended. It waits while the store is down."""
         while True:
             try:
                 return [

@@ -112,6 +112,7 @@ class SharedDraft:
         return self
 
     def _begin(self, of: Dag | Run) -> None:
+        """Start an empty draft from a graph, or check that an existing draft was started from that graph."""
         known = edits.began(self._replica)
         if known is None:
             self._given = of if isinstance(of, Dag) else None
@@ -351,6 +352,7 @@ class SharedDraft:
         return self._wrote(edits.write(self._replica, values, name_of(by or self._connection.owner), _now()), wait)
 
     def _wrote(self, replica: Replica, wait: bool = True) -> SharedDraft:
+        """Adopt the edited replica, and send its new edits to the draft's other copies."""
         fresh = replica.missing(self._replica.seen) or ()
         self._take(replica)
         try:

@@ -241,6 +241,7 @@ def _function_name(spec: NodeSpec) -> str:
 
 
 def _nodes_in(value: object, depth: int) -> list[AnyNode]:
+    """The nodes in a variable's value, up to `depth` containers deep. A large container is sampled first."""
     if isinstance(value, Node) or (isinstance(value, NodeSpec) and value.fn is not None):
         return [value]
     if not depth or not isinstance(value, dict | list | tuple | set | frozenset):

@@ -271,6 +271,7 @@ class LiveGraph(FollowingRun):
         self._definitions.node_made(node, caller)
 
     def _cell_ended(self, result: ExecutionResult | None) -> None:
+        """Look for new or edited nodes after a cell, and update the graph now or once the notebook is idle."""
         with self._lock:
             self._definitions.cell_ended(ran=result is None or result.error_before_exec is None)
             if self._inputs is not None:
@@ -424,6 +425,7 @@ class LiveGraph(FollowingRun):
             unfinished -= late
 
     def _synced(self) -> GraphSync:
+        """Propose the change that makes the run's graph match the cells, and report what still differs."""
         self._scan()
         check_files(self._connection, self.run_id)
         self._connection.names.share(self.run_id, {"__main__": self.shell.user_ns})

@@ -45,6 +45,7 @@ def apply_options(connection: Connection, run_id: str, options: Mapping[str, Any
 
 
 def _differs(state: RunState, name: str, value: Any) -> bool:
+    """Whether the option `name=value` asks for something other than the run has."""
     match name:
         case "inputs":
             return False

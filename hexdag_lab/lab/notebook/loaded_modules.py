@@ -71,6 +71,7 @@ class LoadedModules:
                 self._compare(name, module, spec)
 
     def _compare(self, name: str, module: ModuleType, spec: ModuleSpec) -> None:
+        """Remember a module's file when it is imported, and note later whether its code was edited since."""
         file, known = Path(str(spec.origin)), self._loaded.get(name)
         status = file.stat()
         stamp = status.st_mtime_ns, status.st_size

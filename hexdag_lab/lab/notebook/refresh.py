@@ -182,6 +182,7 @@ def _restorable(
     back, needed = dict[str, Outcome](), set(old)
 
     def fits(version: Version, name: str) -> bool:
+        """Whether the node's result in `version` can be reused: its code, inputs and files are the present ones."""
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
         if then is None or rec is None or rec.state not in PASSED or rec.stale or rec.in_pool or is_pruned(rec):
             return False

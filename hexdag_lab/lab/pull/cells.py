@@ -58,6 +58,7 @@ class SourceCell:
 
     @cached_property
     def _parsed(self) -> ast.Module | SyntaxError:
+        """The cell's syntax tree, with a placeholder for each IPython magic, or its syntax error."""
         if self.in_notebook and self.text.lstrip().startswith("%%timeit"):  # the notebook keeps none of its names
             return ast.Module([], [])
         lines = [line.rstrip("\r\n") for line in self.lines]

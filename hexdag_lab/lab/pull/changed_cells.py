@@ -109,6 +109,7 @@ def module_edits(steps: Sequence[Version], file: Path) -> list[FileEdit]:
 
 
 def _module_edit(path: Path, texts: Sequence[str]) -> FileEdit:
+    """Merge the run's `texts` of a module or text file with the file on disk. Nothing is written yet."""
     if not path.is_file():
         text = f"the change includes {path}, which does not exist, so nothing was written"
         raise Refused(text, rule="pull-file", fix="restore it, or pull into the file in its own project")

@@ -65,6 +65,7 @@ def _is_environment(folder: Path) -> bool:
 
 
 def _imported(document: Document, target: Path) -> Iterator[Path]:
+    """The project's own Python files that `document` imports."""
     roots = [target.parent, target.resolve().parent]
     while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
         roots.append(roots[-1].parent)
@@ -90,6 +91,7 @@ def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
 
 
 def _write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
+    """Replace all files or none, and none if one of them no longer has its `old` content."""
     replacements = []
     with ExitStack() as cleanup:
         try:
@@ -119,6 +121,7 @@ def _prepare(name: str, new: bytes, old: bytes, cleanup: ExitStack) -> _Replacem
 
 
 def _stage(path: Path, data: bytes, original: Path) -> None:
+    """Write `data` to the temporary file `path`, with the owner and permissions of `original`."""
     like = original.stat()
     path.unlink(missing_ok=True)  # left by a pull that was killed
     with open(path, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:

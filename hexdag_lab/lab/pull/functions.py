@@ -152,6 +152,7 @@ class FunctionMerge:
         return [remark for remark in remarks_in(place.text) if remark not in known and remark.startswith("#")]
 
     def _write(self, history: NodeHistory, state: NodeRevision, theirs: Piece) -> None:
+        """Put the run's function (`theirs`) in place of the node's, without changing others who share it."""
         space, name = self._space, history.name
         check_writable(theirs)
         space.taken.add(state.version.number)

@@ -159,6 +159,7 @@ class Helpers:
         raise MergeConflict(f"{text}; undo the edit in the file, or rename {piece.name} there")
 
     def _write(self, history: NodeHistory, piece: Piece) -> None:
+        """Put the run's definition of a helper in place of the file's, or add it if the file has none."""
         space, file = self._space, self._file(history.name, piece)
         if piece.lacks:
             raise Unwritable(f"the run has no source for {piece.name} ({piece.lacks}); define {piece.name} in {file}")

@@ -176,6 +176,7 @@ def param_value(name: str, value: Any) -> SettingValue:
     imports: list[Piece] = []
 
     def imported(named: Any) -> str | None:
+        """The name by which a file can refer to the class `named`. Its import is added to `imports`."""
         if not isinstance(named, type):
             return None
         module = named.__module__.partition("._")[0]
@@ -207,6 +208,7 @@ def expression_value(text: str) -> SettingValue:
 
 
 def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setting, SettingValue]:
+    """A node's parameters and options, each with the text that would set it in a file."""
     found = {Setting(name, True): param_value(name, spec.data[name]) for name in own_params(spec)}
     options = {name: getattr(spec, name) for name in PLAIN_OPTIONS}
     _, options["outputs"] = _edges(spec.name, dag)
@@ -220,6 +222,7 @@ def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setti
 
 
 def _code(spec: NodeSpec, source: NodeSource | None, earlier: FunctionText) -> NodeCode:
+    """A node's function and helpers as text. `earlier` gives the text of a node that has no stored source."""
     if source is None:
         return _code_of_text(earlier(spec), spec.code.name)
     try:

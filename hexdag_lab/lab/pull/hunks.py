@@ -37,6 +37,7 @@ def _from_git(old: Sequence[str], new: Sequence[str]) -> list[str]:
 
 
 def _applied(hunks: Sequence[str], old: Sequence[str]) -> list[str]:
+    """The lines that result from applying a unified diff to `old`."""
     new, position = list[str](), 0
     for line in hunks:
         if line.startswith("@@ "):

@@ -97,6 +97,7 @@ def recover(folder: Path) -> list[str]:
 
 
 def _recover(record: Path, data: bytes) -> list[str]:
+    """Roll back a killed pull unless it had written all its files, and return notes for the user."""
     folder = record.parent
     try:
         fields = json.loads(data)

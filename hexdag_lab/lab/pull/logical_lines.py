@@ -86,6 +86,7 @@ def one_statement_a_line(text: str) -> str:
 
 
 def _statements(line: LogicalLine) -> Iterator[LogicalLine]:
+    """Split a line such as `if a: b; c` into one line for each statement."""
     start, indent, blanks = 0, line.indent, line.blanks
     for token in _outside_brackets(line.text, 0):
         is_header = token[0] == ":" and start == 0 and _HEADER.match(line.text)
@@ -130,6 +131,7 @@ def _outside_brackets(text: str, start: int) -> Iterator[re.Match[str]]:
 
 @lru_cache(maxsize=20_000)
 def _key(text: str) -> str:
+    """A form of the line that is the same however it is formatted."""
     comments = ["# " + token[0].lstrip("#").strip() for token in _TOKEN.finditer(text) if token["comment"]]
     if text.startswith("#"):
         return comments[0]

@@ -136,6 +136,7 @@ def remove(space: Workspace, name: str) -> None:
 
 
 def _unlist(space: Workspace, mention: Position) -> None:
+    """Remove one mention of a node from its list or `Dag.of(…)`. Any other use has to be removed by hand."""
     cell, parent = mention.cell, mention.cell.parents[mention.node]
     is_graph = isinstance(parent, ast.Call) and ast.unparse(parent.func).endswith("Dag.of")
     if isinstance(parent, ast.Expr):

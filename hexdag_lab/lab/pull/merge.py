@@ -181,6 +181,7 @@ class _Merge:
         return "a pull does not read %%node cells, so define their nodes with @hx.node" if has_magic else ""
 
     def _update(self, history: NodeHistory) -> None:
+        """Merge the function, helpers, settings and edges of a node that the file already has."""
         space, name = self._space, history.name
         before, site = space.project, space.before.get(name)
         agrees = self._functions.merge(history)
@@ -227,6 +228,7 @@ class _Merge:
                     raise Unwritable(f"{other} would get its {key.name}, too; change that by hand")
 
     def _add(self, history: NodeHistory) -> None:
+        """Write a node that the file lacks, with its settings and edges, and add it to the graph."""
         space, name = self._space, history.name
         membership.define(space, history, self._home(name))
         wanted = merged_settings(space, history, None)
@@ -245,6 +247,7 @@ class _Merge:
         self._helpers.merge(history, needed, [piece for value in new.values() for piece in value.imports])
 
     def _remove(self, history: NodeHistory, version: int) -> None:
+        """Delete a node that the run has removed in `version`, unless the user has edited it in the file."""
         space, name = self._space, history.name
         site = space.sites.get(name)
         if site is None and name in self._present and any(state.in_file for state in history.states):

@@ -78,6 +78,7 @@ def _separator(text: str, items: Sequence[Member]) -> str:
 
 
 def _with_source(text: str, cell: Member, source: str, ascii_only: bool) -> str:
+    """The JSON text of `cell` with a new source. Unchanged lines keep their escapes."""
     if source == source_of(cell.parsed):
         return text[cell.start : cell.end]
     old = _members(text, cell.start)["source"]
@@ -92,6 +93,7 @@ def _with_source(text: str, cell: Member, source: str, ascii_only: bool) -> str:
 
 
 def _new_cell(text: str, sample: Member, source: str, ids: set[str] | None, ascii_only: bool) -> str:
+    """The JSON text of a new code cell, indented like `sample`, with an id that is not in `ids`."""
     cell: dict[str, Any] = {"cell_type": "code", "execution_count": None}
     if ids is not None:
         cell["id"] = sha256(source.encode()).hexdigest()[:8]

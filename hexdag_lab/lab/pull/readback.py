@@ -70,6 +70,7 @@ class _NodeCheck:
         self._text = _proposed(history.last)
 
     def differences(self) -> Iterator[str]:
+        """A message for each way in which the merged files would compute this node differently from the run."""
         space, name = self._space, self._name
         if not (space.sites.get(name) or space.functions(name, space.sites)):
             return

@@ -53,6 +53,7 @@ def _inherited(sites: NodeSites, site: NodeSite) -> NodeSettings:
 
 
 def _written(sites: NodeSites, call: Position, *, as_node: bool) -> Iterator[tuple[Setting, SettingValue]]:
+    """The parameters and options that a decorator or a call gives to a node."""
     constants, given = sites.project.constants(call.cell.file), keywords(call.node)
 
     def value(expression: ast.expr) -> SettingValue:
@@ -253,6 +254,7 @@ def _last_change(history: NodeHistory, up: str) -> NodeRevision:
 
 
 def _link(space: Workspace, name: str, up: str) -> None:
+    """Write the edge from `up` to `name` into the decorator or the call that makes `name`."""
     site = editable(space, name)
     old = _own_deps(site) or (next(iter(_deps(site)), None) if site.kind == "NodeSpec" else None)
     if old is None:
@@ -267,6 +269,7 @@ def _link(space: Workspace, name: str, up: str) -> None:
 
 
 def _unlink(space: Workspace, name: str, up: str, place: Position) -> None:
+    """Remove the edge from `up` to `name`, in whichever form it is written at `place`."""
     cell, site = place.cell, space.sites.one(name)
     items = getattr(place.node, "elts", [place.node])
     item = next((one for one in items if space.sites.names_in(cell.file, one) == {up}), None)

@@ -121,6 +121,7 @@ class NodeSites:
         return found
 
     def _in(self, cell: SourceCell) -> Iterator[NodeSite]:
+        """The places where a cell makes nodes: `@node`, `NodeSpec(…)`, `as_node(…)` and `sweep(…)`."""
         for function in cell.decorated:
             decorator = node_decorator(function)
             assert decorator is not None

@@ -111,6 +111,7 @@ class _TextMerge:
         self.my_own = set(range(len(mine))) - {*self.located.values(), *self.arrived.values()}
 
     def _find_arrived(self, equal: Pairs) -> Pairs:
+        """Pair the lines that the change adds with the same lines in the owner's code, if it has them already."""
         pairs = equal | moved_lines(self.new, self.mine, equal)
         with_neighbour = {n: m for n, m in pairs.items() if m - 1 == pairs.get(n - 1) or m + 1 == pairs.get(n + 1)}
         equal = equal | with_neighbour
@@ -180,6 +181,7 @@ class _TextMerge:
         return [line._replace(blanks=self._blanks(b, new))]
 
     def _changed_line(self, b: int) -> list[LogicalLine]:
+        """The merged form of base line `b`, which the change has replaced or deleted: one line, or none."""
         n = self.replaced.get(b)
         if n is None or n in self.arrived:
             if b in self.edited and n is None:
@@ -219,6 +221,7 @@ class _TextMerge:
             yield m, added
 
     def _place(self, run: list[int], first: LogicalLine, places: Pairs) -> int:
+        """The index in the owner's lines at which to insert `run`, a block of the change's new lines."""
         above = places.get(run[0] - 1)
         below = places.get(run[-1] + 1)
         # The lines above a replaced one most often prepare it, so they stay with it.

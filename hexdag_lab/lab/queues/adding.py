@@ -48,6 +48,7 @@ def add_cases(
 def _add(
     connection: Connection, state: RunState, cases: Mapping[str, Any], fields: tuple[str, ...], *, done: bool, by: str
 ) -> list[str]:
+    """Send the cases in batches, warn of known keys with other values, and return the keys that are new."""
     name = state.run
     before = queue_of(state)
     group = before.terms.group

@@ -173,6 +173,7 @@ def _describe_dropped_code(state: RunState, before: list[Proposal]) -> Iterator[
 
 
 def _describe(name: str, merge: CellMerge) -> Iterator[str]:
+    """Sentences on what the cell does not propose: conflicts, and approved, rejected or reverted changes."""
     queue = f"lab.queue({name!r})"
     if merge.conflicts:
         yield f"Nothing is proposed, because both you and the queue have changed {listed(merge.conflicts)}."

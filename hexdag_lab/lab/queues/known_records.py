@@ -72,6 +72,7 @@ class KnownRecords:
         return earlier - {fields}
 
     def _is_same_case(self, row: CaseRecord, record: Any, fields: KeyFields) -> bool:
+        """Whether `record` is the case in `row`, which may have been added under a key of other fields."""
         old = self._value(row)
         if key := _key_of(old, fields):
             return key == _key_of(record, fields)

@@ -109,6 +109,7 @@ def _stages_of(case: Case) -> Iterator[NodeSpec]:
 
 
 def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> None:
+    """Refuse expected calls that name an argument which the tool does not have."""
     if wanted is None:
         return
     calls = wanted if isinstance(wanted, list) else [wanted]
@@ -144,6 +145,7 @@ def _results_of(case: Case, stage: str) -> list[Any]:
 
 
 def _check_fields(what: str, wanted: Any, examples: list[Any]) -> None:
+    """Refuse an expected value with a field that none of the real values in `examples` has."""
     if isinstance(wanted, list):
         parts = [part for example in examples if isinstance(example, list) for part in example]
         for inner in wanted:

@@ -71,6 +71,7 @@ class KnownCases:
         return "; ".join(dict.fromkeys(people)) if all(people) else ""
 
     def _is_any(self, state: RunState, *states: CaseState) -> bool:
+        """Whether a case that was known when the wait began is in one of `states`."""
         queue = queue_of(state)
         # A case behind another counts as that one does, and that one is known too.
         if not any(queue.ready if each == "waiting" else queue.count(each) for each in states):

@@ -61,6 +61,7 @@ def columns_of(node: str, value: Any) -> list[RowColumn]:
 
 
 def _columns(node: str, value: Any, depth: int) -> Iterator[RowColumn]:
+    """Each sequence in `value` that may have one cell for each scored row, down to `depth` levels."""
     is_whole = depth == MAX_DEPTH
     if _has_rows(value):
         cells = list(value.values()) if isinstance(value, Mapping) else cells_of(value)

@@ -65,6 +65,7 @@ def with_row_texts(connection: Connection, evidence: Evidence) -> Evidence:
 
 
 def _find_changes(connection: Connection, evidence: Evidence) -> RowChanges | None:
+    """The rows that the chosen experiment predicts differently from the baseline, read from their fits."""
     state = _state_of(connection, evidence)
     stored = evidence.row_changes
     if state is None or stored is None:

@@ -155,6 +155,7 @@ class PairedPasses:
         return ""
 
     def _grades_otherwise(self, name: str, old: TracedRows, new: TracedRows) -> bool:
+        """Whether the grading node `name` may mark the same answers differently in the two versions."""
         before, after = self._before, self._after
         if name not in before.dag or name not in after.dag or _code_of(before, name) != _code_of(after, name):
             return True
@@ -185,6 +186,7 @@ class PairedPasses:
         return ""
 
     def _failures_of(self, side: VersionPass) -> _Failures:
+        """The scored rows whose model calls got no answer, and an estimate for calls that belong to no row."""
         rows: set[int] = set()
         others, why = 0, ""
         for name, calls in side.calls.items():

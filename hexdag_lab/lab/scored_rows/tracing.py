@@ -134,6 +134,7 @@ class TracedRows:
 
     @cached_property
     def _places(self) -> _Places | None:
+        """The positions of the scored rows among all rows, if inputs, answers or labels show them."""
         if (places := self._places_of_inputs()) is not None:
             return places
         by_answers, by_labels = self._selections_of_answers(), self._selections_of_labels.keys()

@@ -100,6 +100,7 @@ class _NodeBuilder:
     baseline: Dag
 
     def check(self, given: Submission) -> Submission:
+        """Refuse a submission that does not suit a graph or changes nothing, and key the rest by node."""
         if given.cells is not None or given.files is not None:
             text = "this is the study of a graph, which has no cells or files"
             raise Refused(text, rule="unfit-code", fix="give code=")

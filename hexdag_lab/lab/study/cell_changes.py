@@ -100,6 +100,7 @@ def _change_to(state: RunState, new: NodeSpec) -> Changeset:
 def _checked_regions(
     plan: FilePlan, baseline: NodeSpec, cells: Mapping[int, str], files: Mapping[str, str]
 ) -> dict[RegionKey, str]:
+    """The submitted cells and modules by region. It refuses those that the study may not change."""
     old_cells = cells_in(baseline)
     old_files = files_in(baseline)
     regions: dict[RegionKey, str] = {}
@@ -167,6 +168,7 @@ def _with_secrets(old: str, text: str) -> str:
 
 
 def _checked(plan: FilePlan, number: int, given: object, old: str, *, is_first: bool) -> str:
+    """A submitted cell's text, checked, indented like the old one, and with its masked secrets restored."""
     where = place(plan.file, number)
     if given == old:
         return old

@@ -123,6 +123,7 @@ class Experimenters:
         return None if found is None or self._given_up.get((study, seat.id)) is found else found
 
     def _stored_function(self, seat: Seat) -> Experimenter | None:
+        """Load an agent's stored `experiment` function, if this process has to run it in that agent's place."""
         connection, reference = self._connection, seat.experiments
         if reference in (None, "here") or not (connection.leads or self._stands_in):
             return None
@@ -136,6 +137,7 @@ class Experimenters:
         return self._stored[str(reference)]
 
     def _work(self, id_: str, name: str) -> None:
+        """Ask the agent `name` for experiments in its turn, until the study ends or it fails too often."""
         study, idle, failures = Study(self._connection, id_, by=name), self._connection.idle_agents, 0
         idle.pop((id_, name), None)
         with suppress(HexdagError, OSError, RuntimeError, TimeoutError):  # as above; `check` starts it again
@@ -195,6 +197,7 @@ class Experimenters:
         costs_money = name in seats and "llm" in seats[name].capabilities
 
         def due(state: RunState) -> bool:
+            """Whether to ask this agent now: it has a free share of the slots, or it has to stop."""
             found = study_of(state)
             if _needs_no_agents(found) or halted(state, name):
                 return True

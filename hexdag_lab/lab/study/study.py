@@ -739,6 +739,7 @@ class Study:
         return proposal
 
     def _propose_without(self, named: Iterable[ProposedPart | str], by: str, timeout: float | None) -> ProposalHandle:
+        """Measure the proposed change again without the `named` parts, and propose what is left."""
         last = self._proposal_with_parts()
         state = self._started()
         gone = parts_to_leave_out(last.parts, named)
@@ -759,6 +760,7 @@ class Study:
         return proposal
 
     def _proposal_with_parts(self) -> ProposalHandle:
+        """The study's latest proposal, if parts can still be left out of it."""
         last = self.proposal
         if self.plan is None:
             fix = 'name an experiment instead: study.propose("e1")'
@@ -939,6 +941,7 @@ class Study:
 
 
 def _check_answers(run: RunState, plan: FilePlan | None, columns: object, by: str) -> None:
+    """Refuse answers about columns unless a person who leads the run gives them, for unused columns."""
     if not isinstance(columns, Mapping) or not all(isinstance(answer, bool) for answer in columns.values()):
         raise TypeError(f'give True or False by column, as in {{"paid": False}}, not {columns!r}')
     seat = run.seats.get(by)
@@ -971,6 +974,7 @@ def _check_replaceable(proposal: ProposalHandle, experiment: str) -> None:
 
 
 def _extension(state: RunState, experiments: object, seconds: object, cost: Fraction) -> StudyExtension:
+    """Check the arguments of an extension: it has to lift each limit that the study has reached."""
     study = study_of(state)
     if type(experiments) is not int or not 0 <= experiments < 10**9:
         raise ValueError(f"experiments must be a whole number, 0 or more, not {experiments!r}")

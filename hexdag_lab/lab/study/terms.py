@@ -336,6 +336,7 @@ def _also_readable(terms: StudyTerms, readable: ReadablePaths) -> Iterator[str]:
 
 
 def _not_plain(view: RunView, name: str) -> str:
+    """Why the node's result cannot be stored without pickle, or "" if it can."""
     from hexdag_lab.serialization import plain
 
     if view.state.nodes[name].result is None:

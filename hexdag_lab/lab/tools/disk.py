@@ -219,6 +219,7 @@ async def usage(storage: LabStorage, keep: int) -> LabUsage:
 
 
 async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _Names:
+    """Sort the blobs of a run and its studies into current, replaced and other ones, and size their journals."""
     store, journal = storage.store, storage.journal
     try:
         state, _ = await journal.state(run)

@@ -83,6 +83,7 @@ def _named(tasks: Iterable[Any]) -> dict[Any, str]:
 
 
 def _of_task(name: str, task: Any, names: Mapping[Any, str]) -> NodeSpec:
+    """A node that runs one Dask task, with an edge from each of the task's dependencies."""
     ups = {names[key]: key for key in task.dependencies}
     _check_ships(task, f"from_delayed: {name} ({task.key!r})")
 
