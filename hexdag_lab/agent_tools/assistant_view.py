@@ -178,6 +178,7 @@ class AssistantView:
         return None
 
     def _shown(self, node: str, preview: Preview) -> Preview:
+        """The part of a result's preview that the assistant may see: without `rows=True`, no data."""
         if node in self.hidden:
             return Preview("text", HIDDEN)
         if self._rows:
@@ -195,6 +196,7 @@ class AssistantView:
         return Preview(kind, self._text(node, preview), None, metrics)
 
     def _text(self, node: str, preview: Preview) -> str:
+        """A preview's text, without the strings that may be data."""
         if preview.kind in ("number", "image", "chart"):  # the text of a picture only names its kind
             return preview.text
         if preview.kind not in ("text", "parts"):

@@ -105,6 +105,7 @@ def _dicts(value: dict[str, Any], room: int) -> Iterator[dict[str, Any]]:
 
 
 def _lists(items: list[Any], room: int) -> Iterator[list[Any]]:
+    """Split a list into pages of at most `room` tokens."""
     page, used = list[Any](), 2
     for piece in (piece for item in items for piece in _pieces(item, room - 3)):
         size = size_of(piece) + 1
@@ -117,6 +118,7 @@ def _lists(items: list[Any], room: int) -> Iterator[list[Any]]:
 
 
 def _texts(text: str, room: int) -> Iterator[str]:
+    """Split a text into pages of at most `room` tokens. A frame that is cut is closed and opened again."""
     page, opened, used, closing = "", "", 2, size_of(_CLOSE)
     for atom in _atoms(text, room):
         size = max(tokens_of(escaped := as_text(atom)[1:-1]), -(-len(escaped) // 4))

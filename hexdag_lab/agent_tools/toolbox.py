@@ -164,6 +164,7 @@ class Toolbox:
         return found
 
     def _outcome(self, proposal: str) -> tuple[OutcomeText, Receipt | None]:
+        """What became of a proposal, and its receipt unless that would reveal a hidden score."""
         seen = self._seen(self._run_of(proposal))
         view = seen.view.seen_by(self.agent)
         state = view.state

@@ -116,6 +116,7 @@ def _step(verb: str, **kinds: Any) -> type[BaseModel]:
 
 
 def _add_step(operation: Operation, new: Any, node: Any, source: Any, plans: bool) -> type[BaseModel]:
+    """The pydantic model of the step with which a language model adds a node of this operation."""
     kinds = dict.fromkeys(input_names(operation), source)
     if collector := operation.spec.code.collector:
         kinds[collector] = Annotated[list[node], BeforeValidator(_as_list)]

@@ -185,6 +185,7 @@ class _Draft:
         self.change = self.change.add_node(spec)
 
     def _check_source(self, spec: NodeSpec, param: str, source: str) -> None:
+        """Refuse `source` for the parameter if it is unknown, has a secret, or has the wrong type."""
         given: Any
         if source in self.dag:
             given = self._with_types(self.dag.nodes[source])

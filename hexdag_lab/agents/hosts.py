@@ -159,6 +159,7 @@ def _unreadable(path: Path, error: Exception) -> HexdagError:
 
 
 def _read(host: str, folder: Path) -> tuple[Path, str]:
+    """The path and text of the host's settings. It refuses a file that is read-only or shared."""
     if host not in HOSTS:
         raise ValueError(f"{host!r} is not supported; use one of {', '.join(HOSTS)}")
     path = _place(folder.absolute(), HOSTS[host].file).resolve()
@@ -294,6 +295,7 @@ def _tables(key: str) -> _Format:
         return {name: list(entry.get("args", [])) for name, entry in tomllib.loads(text).get(key, {}).items()}
 
     def put(text: str, server: Server) -> str:
+        """The TOML `text` with this server added or updated, and its comments kept."""
         import tomlkit
 
         document: Any = tomlkit.parse(text)

@@ -349,6 +349,7 @@ class LimitedModel(WrapperModel):
     async def _request_once(
         self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
     ) -> ModelResponse:
+        """Reserve the most that a request may cost, send it, and book what it has cost."""
         counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
         prompt = counted + tokens_of(text)
         await self._reserve(prompt, counted + len(text.encode()), longest)

@@ -92,6 +92,7 @@ class Tape:
         return rows
 
     def _nearest(self, question: str, recorded: list[str]) -> str:
+        """The error's text for an unrecorded question, with how it differs from the most similar one."""
         text = f"{self.path} has no answer to this question"
         if not recorded:
             return f"{text}: it is empty"

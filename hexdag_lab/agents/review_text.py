@@ -73,6 +73,7 @@ def _labels(proposal: Proposal) -> dict[str, str]:
 
 
 def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
+    """A proposal's change as the steps that a model would write for it."""
     change = proposal.changeset
     for name, label in labels.items():
         spec = change.new_specs[name]
@@ -102,6 +103,7 @@ def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Itera
 
 
 def _settings(old: NodeSpec | None, new: NodeSpec, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
+    """The steps that turn the node `old` into `new`: its prompts, parameters and inputs."""
     if old is not None and new.code.has_new_prompt and old.code != new.code:
         for name, text in sorted(sentences_of(new).items() - sentences_of(old).items()):
             yield {"do": SET_PROMPT, "prompt": name, "text": text}

@@ -185,6 +185,7 @@ def _first_argument(error: object) -> object:
 
 
 def wait(future: Future[T]) -> T:
+    """Block until the recorder answers. It wakes regularly, so that the thread can be interrupted."""
     decision = future if isinstance(future, Decision) else None
     if decision is None and future.done():
         return future.result()
@@ -269,6 +270,7 @@ def _blocking(made: MadeResponse, handle: CallHandle) -> BlockingResponse:
 
 
 def _pass_on(call: TappedCall, chunks: Iterator[bytes]) -> Iterator[bytes]:
+    """Hand a response's chunks to the client, and record the call before the client sees its end."""
     try:
         for chunk in chunks:
             shown, recorded = call.feed(chunk)
@@ -379,6 +381,7 @@ async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaita
 async def _send_paced_async(
     call: TappedCall, paced: PacedCall, send: Callable[[bytes | None], Awaitable[AsyncResponse]], content: bytes | None
 ) -> AsyncResponse:
+    """Send the request when the pacer allows it, and again while the server is busy, until the pacer gives up."""
     held = paced.wait_to_send()
     refused = None
     while held is not None or refused is None:

@@ -205,6 +205,8 @@ def follow_threads() -> None:
 
 
 def _follow_thread_pool(module: ModuleType) -> None:
+    """Patch multiprocessing's `ThreadPool`, so that a job's calls count for the code that submitted it."""
+
     def following(method: Callable[..., T]) -> Callable[..., T]:
         @wraps(method)
         def submit_in_scope(self: object, func: Callable[..., Any], *args: Any, **kwargs: Any) -> T:

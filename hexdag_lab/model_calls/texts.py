@@ -149,6 +149,7 @@ class TextWriter:
         self._shrink_to(0)
 
     def _encode(self, request: _EarlierRequest) -> str | list[str | RequestSpan]:
+        """The request as new pieces of text, and references to the pieces that earlier requests already have."""
         text = request.text
         parts: list[str | RequestSpan] = []
         new_anchors: list[tuple[int, int]] = []
@@ -245,6 +246,7 @@ class TextReader:
         return texts._replace(request=request)
 
     def _join(self, where: CallText, length: int) -> str:
+        """Rebuild a stored request by following its references to earlier requests."""
         pieces: list[str] = []
         # A stack, because a long conversation is deeper than Python's recursion.
         pending: list[str | tuple[CallText, int, int]] = [(where, 0, length)]
@@ -260,6 +262,7 @@ class TextReader:
         return request
 
     def _parts_between(self, where: CallText, start: int, end: int) -> list[str | tuple[CallText, int, int]]:
+        """The pieces of a stored request from `start` to `end`: texts, or spans of other requests."""
         last_read, last_request = self._last
         if where == last_read:
             return [last_request[start:end]]

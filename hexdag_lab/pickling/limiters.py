@@ -95,6 +95,7 @@ class _Limiter:
         self._pass_turn()
 
     async def _wait_for_turn(self) -> None:
+        """Acquire the semaphore, from any thread's event loop."""
         with _lock:
             if self._value > 0:
                 self._value -= 1

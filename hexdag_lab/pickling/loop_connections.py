@@ -56,6 +56,7 @@ class _PoolByLoop:
         return getattr(self._current(), name)
 
     def _current(self) -> Any:
+        """The running event loop's own connection pool, which begins as an empty copy of the original."""
         try:
             loop = asyncio.get_running_loop()
         except RuntimeError:  # no loop, or one of trio

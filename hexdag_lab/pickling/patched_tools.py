@@ -80,6 +80,7 @@ def find_patched(own: Collection[str], imported: Iterable[str]) -> PatchedTool |
 
 
 def _parts_of(module: str) -> Iterator[Any]:
+    """All values that a module holds, directly or inside other values, each once."""
     namespace = getattr(sys.modules.get(module), "__dict__", {})
     parts = [value for name, value in list(namespace.items()) if not name.startswith("__")]
     seen = set(map(id, parts))

@@ -161,6 +161,7 @@ class Unpickler(_ArrayUnpickler):
         self.made: dict[tuple[str, str], type] = {}
 
     def find_class(self, module: str, name: str) -> Any:
+        """Resolve a pickled name, preferring the classes and modules that were sent with the node's code."""
         own = {
             "_make_skeleton_class": self._class, "_make_skeleton_enum": self._enum, "_class_setstate": self._fill,
         }.get(name)  # fmt: skip
@@ -177,6 +178,7 @@ class Unpickler(_ArrayUnpickler):
         return None if _classes.get() is None else self._named(module, name)
 
     def _class(self, kind: Any, name: str, bases: Any, more: dict[str, Any], id_: str, *rest: Any) -> Any:
+        """Rebuild a class that was pickled by value, or reuse the one that this process has for it."""
         place = str(more.get("__module__")), str(more.get("__qualname__", name))
         if taken := self._taken(place, id_, enum=False):
             return taken
@@ -272,6 +274,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
         super().__init__(*arguments, **options)
 
     def reducer_override(self, obj: Any) -> Any:
+        """As cloudpickle, but a class keeps its qualified name and a stable id, and an enum its members' attributes."""
         if not isinstance(obj, _DEFINITIONS):
             if getattr(type(obj), "_readonly", None) is False and obj._readonly:  # one of pandas' own kinds of arrays
                 return obj.copy().__reduce_ex__(5)

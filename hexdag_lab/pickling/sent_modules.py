@@ -85,6 +85,7 @@ class SentModules:
         return reduce(getattr, name.split("."), self.module(module))
 
     def _load(self, name: str) -> ModuleType:
+        """Execute a sent module's text, and leave `sys.modules` as it was."""
         text, path, folders, _ = self.files[name]
         spec = ModuleSpec(name, None, origin=path or None)
         spec.submodule_search_locations, spec.has_location = folders, bool(path)
@@ -111,6 +112,7 @@ class SentModules:
         fromlist: Sequence[str] | None = (),
         level: int = 0,
     ) -> ModuleType:
+        """The `__import__` of sent code: it prefers the sent modules to installed ones."""
         full = resolve_name("." * level + name, (globals or {}).get("__package__")) if level else name
         if full not in self.files:
             return builtins.__import__(name, globals, locals, fromlist or (), level)

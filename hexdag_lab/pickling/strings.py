@@ -34,6 +34,7 @@ def copy_pickle(file: io.BytesIO, texts: NewTexts, found: set[str], edit_bytes: 
 
 
 def _edit_text(value: str, texts: NewTexts) -> str:
+    """The new form of one string in a pickle: a replaced prompt, a class's new id, or an edited statement."""
     if value in texts:
         return texts[value]
     # A worker runs both versions at once, and would give them the same agent, or the same class.

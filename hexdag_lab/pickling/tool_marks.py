@@ -49,6 +49,7 @@ class _ToolReader:
             yield ToolMark(str(cells["name"]), rule, code, tuple(sorted(reads)))
 
     def _read_rule(self, tool: ObjectPart) -> tuple[str, set[str]]:
+        """A digest of all that decides whether the tool's calls need approval, and the names that this reads."""
         options = tool_options(tool.value)
         if not options.approve:
             return "", set()

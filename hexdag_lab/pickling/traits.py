@@ -66,6 +66,7 @@ def _strict_recipes(walk: FullDigest) -> list[ClientRecipe]:
 
 
 def _rebuilt_statements(walk: FullDigest) -> list[str]:
+    """The masked first lines of the statements that a worker runs again to build clients and agents."""
     texts = []
     for recipe in reversed(_strict_recipes(walk)):
         for text in recipe.statements:

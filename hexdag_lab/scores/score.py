@@ -369,6 +369,7 @@ def _marks_of(metric: Metric, direction: Direction, rows: ScoredRows, value: flo
 
 
 def _values_of_single_rows(metric: Metric, rows: ScoredRows) -> NDArray[np.float64] | None:
+    """The metric of each row alone, or None if it is undefined there or too many rows differ."""
     kinds = rows.equal_rows()
     first_rows = np.unique(kinds, return_index=True)[1]
     if len(first_rows) > MAX_SINGLE_ROWS:
@@ -475,6 +476,7 @@ def _part_of_units(units: int) -> NDArray[np.intp]:
 
 
 def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float, max_parts: int) -> NDArray[np.float64]:
+    """The jackknife's pseudo-values, from leaving out one part of the rows at a time; they give the interval."""
     if rows.count == 1:
         raise _NoInterval("one row gives no interval; score more rows")
     if rows.unit_count == 1:
@@ -506,6 +508,7 @@ def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float, ma
 
 
 def _value_of_some(metric: Metric, name: str, rows: ScoredRows, keep: NDArray[np.bool_]) -> float:
+    """The metric on the rows in `keep`."""
     labels, predictions, keywords = rows.select(keep)
     try:
         value = as_number(metric(labels, predictions, **keywords))

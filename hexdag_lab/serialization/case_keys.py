@@ -128,6 +128,7 @@ def key_fields(key: object) -> tuple[str, ...]:
 
 
 def _entries(cases: Any, fields: tuple[str, ...]) -> Iterable[tuple[Any, Any]]:
+    """The given cases as pairs: (key, value) for a dict, and (position, record) for records or a table."""
     if isinstance(cases, Mapping):
         if fields and fields[0] in cases:
             raise SchemaError("with key=, the cases are a list of records; put a single one into a list")

@@ -137,6 +137,7 @@ _mappings: weakref.WeakSet[Block] = weakref.WeakSet()
 
 
 def _mapped(buffer: Sealed) -> Bytes:
+    """A writable copy of a sealed buffer: mapped copy-on-write if it is large, and read otherwise."""
     file, offset, size = buffer
     if size >= MAPPED and len(_mappings) < MOST_MAPPINGS:
         libc = _libc()

@@ -92,6 +92,7 @@ def _pieces(buffer: Any, layout: Layout) -> Iterator[Bytes]:
 
 
 def _transposed(source: Bytes, layout: Layout, *, to_columns: bool) -> Bytes:
+    """Reorder an array's bytes from rows to columns or back, in bands that fit into the cache."""
     made, number = np.empty_like(source), f"u{layout.item}"
     by_rows, by_columns = (source, made) if to_columns else (made, source)
     rows, columns = (

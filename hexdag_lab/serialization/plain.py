@@ -97,6 +97,7 @@ class _Writer:
         self.claimed = 0
 
     def write(self, value: Any, place: Steps, depth: int) -> Any:
+        """`value` as JSON, in which a container is `[tag, *parts]`. Arrays' bytes are collected apart."""
         kind = type(value)
         if kind in _ATOMS or (kind is int and value.bit_length() <= 64):
             return value

@@ -137,6 +137,7 @@ def _message(error: BaseException) -> str:
 
 
 def _made(value: Any, depth: int = DEPTH) -> Preview:
+    """The preview of any value, by the first kind that suits it."""
     if value is None or isinstance(value, bool | int | float | str):
         return _plain(value)
     if (maker := _maker_of(value)) is not None:

@@ -61,6 +61,7 @@ class _IgnoreErrors:
 
 
 def cell_of(value: Any) -> Any:
+    """One cell of a table's preview: a plain number, or a short, masked text."""
     if value is None or type(value) is bool:
         return value
     with _IgnoreErrors():

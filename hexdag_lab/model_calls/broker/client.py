@@ -77,6 +77,7 @@ class _BrokerHandle:
         return recorded
 
     def _report(self, end: CallEnd | None) -> None:
+        """Tell the broker how a call that the sandbox has sent itself has ended, and close the connection."""
         with suppress(OSError):  # the broker then counts the answer as lost
             if end is not None:
                 response = end.response

@@ -30,6 +30,7 @@ def objection_to(request: ModelRequest, route: ModelRoute | None, given_ids: Con
 
 
 def _objections(request: ModelRequest, route: ModelRoute, given_ids: Container[str]) -> Iterator[str]:
+    """Each reason not to forward a sandbox's request, with its fix."""
     api_format, body = request.format, request.body
     if body.get("model") not in (None, route.model, f"models/{route.model}"):  # Gemini's is in the path
         yield "the request names two models; keep the run's"
@@ -69,6 +70,7 @@ def _foreign_content(value: object, api_format: ApiFormat, depth: int) -> Iterat
 
 
 def _foreign_fields(part: Json) -> Iterator[str]:
+    """Each field of a message's part that would make the provider fetch a URL or a stored file."""
     for name, value in part.items():
         word = name.replace("_", "").lower()
         may_be_link = word.endswith(("url", "uri")) or (word in ("filedata", "data") and "://" in str(value)[:100])

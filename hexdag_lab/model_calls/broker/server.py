@@ -112,6 +112,7 @@ class Broker:
                 self._places.release()
 
     def _serve_call(self, line: BrokerLine) -> None:
+        """Take one request from the sandbox: let it send that itself, forward it with the real key, or refuse it."""
         head = line.receive_head()
         request = _request_of(head, line.receive())
         if request is None:
@@ -172,6 +173,7 @@ class Broker:
                 _respond(line, MadeResponse.of(BAD_GATEWAY, "application/json", body))
 
     def _pass_back(self, line: BrokerLine, request: ModelRequest, response: httpx2.Response, key: str) -> None:
+        """Relay the provider's response to the sandbox, with the key masked in it."""
         headers = {name: _mask(value, key) for name, value in response.headers.items() if name.startswith(_PASSED_BACK)}
         reader = ResponseReader(request.format, response.status_code, headers.get("content-type", ""))
         unsent = b"" if reader.is_stream else response.read()
@@ -268,6 +270,7 @@ def _let_send(line: BrokerLine, request: ModelRequest, scope: Recorder) -> None:
 
 
 def _end_of(request: ModelRequest, head: Json, content: bytes) -> CallEnd:
+    """The end of a call, rebuilt from the sandbox's untrusted report of it."""
     response = None
     if status := first_count(head, "status"):
         response = read_response(request.format, status, as_text(head.get("content_type")), content)

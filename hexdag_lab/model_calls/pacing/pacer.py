@@ -173,6 +173,7 @@ class AttemptPacer:
             _release(call, order)
 
     def _serve(self, queue: SendQueue[PacedCall]) -> None:
+        """One round for one model: release the calls that are due, and ask the lab for slots for the others."""
         for call in list(queue.calls):
             if why := self._attempt.why_stopped(call.scope):
                 self._remove(call, RetriesStopped(why))
@@ -200,6 +201,7 @@ class AttemptPacer:
         self._remove(call, MadeResponse.refusal(call.request, OUT_OF_MONEY, why))
 
     def _ask(self, request: SlotRequest) -> SendSlots:
+        """Ask the lab when the waiting calls may be sent. If it cannot answer, they are released."""
         if request.refusals:
             latest = time.monotonic() - ACCEPTED_AFTER - max(refusal.seconds for refusal in request.refusals)
             accepted = (call.target for call in self.under_way.copy() if call.sent_at < latest)

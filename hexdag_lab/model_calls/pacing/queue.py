@@ -105,6 +105,7 @@ class SendQueue(Generic[Call]):
         return [*self._asked, *(call for call in self.calls if call not in listed)]
 
     def follow(self, slots: SendSlots, now: float) -> None:
+        """Book the lab's answer: a time to send for each call that has got a slot, and when to ask again."""
         self._heard_at, self._ask_at = now, now + slots.ask_in
         if slots.ask_in:
             self._booked.clear()

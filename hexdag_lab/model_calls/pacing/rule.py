@@ -144,6 +144,7 @@ class ModelPace:
         return self._failed_probes > 0 and now - self._stalled_at >= patience and now - answered_at >= SHORT_PATIENCE
 
     def _note(self, refusal: RateRefusal, now: float) -> None:
+        """React to a refusal: unless it looks like chance, lower the rate and pause."""
         self._refused_at = now
         if not self._has_met_limit:
             self._stalled_at = self._paused_until = now
@@ -173,6 +174,7 @@ class ModelPace:
         self._paused_until = max(self._paused_until, now + wait)
 
     def _cut(self, refusal: RateRefusal, now: float) -> None:
+        """Lower the rate towards what the server has accepted since the last refusal."""
         accepted = refusal.slot - self._probe
         if refusal.slot == NO_SLOT:
             self.rate = refusal.rate or self.rate
@@ -195,6 +197,7 @@ class ModelPace:
         self._sent_at = min(self._sent_at, now)
 
     def _hand_out(self, sizes: tuple[int, ...], now: float) -> tuple[float, ...]:
+        """Give slots to calls of these sizes: the seconds until each may be sent. After a cut, one goes first."""
         if sizes and self._next_slot == self._probe:
             self._next_slot += 1
             self._sent_at = now

@@ -12,6 +12,7 @@ from .uncounted import note_if_paid
 
 
 def hook_aiohttp(client: Any) -> None:
+    """Notice paid calls that go through aiohttp, which the lab cannot record."""
     real_send = client.ClientSession._request
 
     @wraps(real_send)
@@ -24,6 +25,8 @@ def hook_aiohttp(client: Any) -> None:
 
 
 def watch_aiohttp(client: Any) -> None:
+    """Show each request of aiohttp to the current watcher, which may refuse it."""
+
     @when_watched(client.ClientSession, "_request")
     async def send(watcher: Watcher, real: Any, session: Any, method: str, str_or_url: Any, **options: Any) -> Any:
         url = str_or_url

@@ -13,6 +13,7 @@ from .requests import RawResponse, chunks_of, headers_of
 
 
 def hook_botocore(httpsession: Any) -> None:
+    """Route botocore's model calls through the current recorder."""
     real_send = httpsession.URLLib3Session.send
 
     @wraps(real_send)

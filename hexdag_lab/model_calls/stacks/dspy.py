@@ -20,6 +20,7 @@ from hexdag_lab.model_calls.recorder import current_recorder
 
 
 def hook_dspy(transports: Any) -> None:
+    """Route DSPy's model calls through the current recorder."""
     real_stream = transports.StdlibTransport.stream
     real_stream_async = transports.StdlibAsyncTransport._do_stream
 

@@ -28,6 +28,8 @@ def hook_http_client(client: Any) -> None:
 
 
 def watch_http_client(client: Any) -> None:
+    """Collect each request of `http.client`, and show it to the current watcher before anything is sent."""
+
     @when_watched(client.HTTPConnection, "putrequest")
     def begin(watcher: Watcher, real: Any, connection: Any, method: str, url: str, *args: Any, **kwargs: Any) -> Any:
         vars(connection)[_HEAD] = method, url, {}

@@ -31,6 +31,8 @@ def hook_httpx(httpx: Any) -> None:
 
 
 def _tapping(transport_for_url: Any, tapped: Any) -> Any:
+    """Wrap httpx's choice of a transport, so that a request that may cost money goes through the recorder."""
+
     @wraps(transport_for_url)
     def find_transport(client: Any, url: Any) -> Any:
         transport = transport_for_url(client, url)

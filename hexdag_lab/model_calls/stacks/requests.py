@@ -20,6 +20,7 @@ SMALL_CHUNK_BYTES = 512  #: as in `iter_lines`, for a urllib3 that waits until a
 
 
 def hook_requests(adapters: Any) -> None:
+    """Route the model calls of requests through the current recorder."""
     real_send = adapters.HTTPAdapter.send
 
     @wraps(real_send)

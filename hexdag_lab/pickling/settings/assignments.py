@@ -133,6 +133,7 @@ class Assignments:
         self._called.clear()
 
     def _search_top_level(self, names: dict[str, Any], runner: str) -> None:
+        """Note what the top-level code of the module or notebook with the globals `names` assigns."""
         self._search_replaced_functions(names, runner)
         imported: dict[str, SettingPlace] = {}
         for text in texts_of(names):
@@ -166,6 +167,7 @@ class Assignments:
         self._search(body, self._enter(body, _SettingsScope(names, dict.fromkeys(code.co_freevars)), given), runner)
 
     def _enter(self, body: CodeEffects, outer: _SettingsScope, given: _GivenPlace = None) -> _SettingsScope:
+        """The scope inside `body`: its local names, each with the imported thing that it stands for, if any."""
         local = {**outer.local, **dict.fromkeys(body.local)}
         if given is not None:
             local.update([given])
@@ -177,6 +179,7 @@ class Assignments:
         return scope
 
     def _search(self, body: CodeEffects, scope: _SettingsScope, runner: str) -> None:
+        """Note the assignments in `body` and in what it calls. `runner` says who executes that code."""
         for chain in (*body.changes, *self._computed_changes(body, scope)):
             self._note_change(chain, scope, runner)
         for chain in body.setups:
@@ -232,6 +235,7 @@ class Assignments:
         return any(place.name in effects.lazy_names(text) for text in texts_of(scope.names))
 
     def _note(self, place: SettingPlace, runner: str) -> SettingAssignment:
+        """Record that `runner` assigns `place`: the program, a `setup=`, an uncalled function or an import."""
         self._n_findings += 1
         assignment = self.places.setdefault(place, SettingAssignment())
         if runner == _PROGRAM:

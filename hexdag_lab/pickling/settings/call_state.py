@@ -48,6 +48,7 @@ def snapshot_attributes(owner: Any) -> Callable[[], None]:
 
 
 def _snapshot(written: list[_WrittenEntries]) -> Callable[[], None]:
+    """Copy the `written` entries, and return a function that puts them back."""
     copies = [(space, keys, dict(space)) for space, keys in written if type(space) is dict]
 
     def restore() -> None:
@@ -62,6 +63,7 @@ def _snapshot(written: list[_WrittenEntries]) -> Callable[[], None]:
 
 
 def _written_by(function: Any, package: str, depth: int) -> Iterator[_WrittenEntries]:
+    """The globals, dicts and attributes of `package` that `function` may write to, going by its bytecode."""
     reached = []
     if type(function) is MethodType:
         reached.append(function.__self__)

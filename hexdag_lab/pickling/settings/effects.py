@@ -38,6 +38,7 @@ class VariablePath(NamedTuple):
 
 
 def _chain(node: ast.AST, *, with_arguments: bool = False) -> VariablePath | None:
+    """An expression such as `a.b["c"]` as a variable and a path, or None if it is not of that form."""
     step: PathStep | None
     match node:
         case ast.Name(name):
@@ -111,6 +112,7 @@ class CodeEffects:
         self.local = (self.bound | parameters) - self._global if arguments else set[str]()
 
     def _note_name(self, node: ast.AST) -> None:
+        """Record what a syntax node binds, imports, aliases or returns."""
         match node:
             case ast.Name(name, ast.Store()):
                 self.bound.add(name)
@@ -158,6 +160,7 @@ class CodeEffects:
                 self.changes += filter(None, map(_patched_by, self._stands_for[name][1]))
 
     def _note_indirect_change(self, node: ast.AST, statement: ast.stmt) -> None:
+        """Record an assignment that is made through `setattr`, `vars`, `mock.patch` or `exec`."""
         match node:
             case ast.Call(ast.Name("setattr") | ast.Attribute(attr="__setattr__"), [owner, ast.Constant(name), _]) if (
                 chain := _chain(owner)
@@ -176,6 +179,7 @@ class CodeEffects:
                 self._binders[variable] = statement
 
     def _note_change(self, node: ast.AST) -> None:
+        """Record an assignment to an attribute or an item, or a call, which may change its object."""
         match node:
             case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) if chain := _chain(
                 node, with_arguments=True

@@ -100,6 +100,7 @@ def _bindings_in(text: str) -> tuple[dict[str, Any], set[str]]:
 
 
 def _plain_parts(place: SettingPlace, value: Any, lazy: frozenset[str]) -> Iterator[tuple[SettingPlace, Any]]:
+    """The plain values at or below `place`, without secrets and lazily filled names."""
     if place.name in lazy:
         return
     has_lazy_key = type(value) is dict and any(name in value for name in lazy)
@@ -170,6 +171,7 @@ def apply(module: ModuleType, text: str, *, keeps_environment: bool) -> list[Set
 
 
 def _set(module: ModuleType, path: tuple[PathStep, ...], value: Any, keeps_environment: bool) -> bool:
+    """Put `value` at `path` in the module. False if that fails, or the worker's environment has to win."""
     owner = read(module, path[:-1])
     old = read(module, path)
     if owner is MISSING or owner is None:  # an entry of a cache, or an object that is a setting as a whole

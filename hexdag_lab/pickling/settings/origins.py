@@ -78,6 +78,7 @@ class NameOrigins:
         return self._library_globals[id(names)]
 
     def _bindings_of(self, names: dict[str, Any]) -> tuple[dict[str, SettingPlace], dict[str, VariablePath]]:
+        """The imports and aliases at the top level of the module with the globals `names`."""
         if id(names) not in self._bindings:
             imports: dict[str, SettingPlace] = {}
             aliases: dict[str, VariablePath] = {}

@@ -43,6 +43,7 @@ class SetterEffect:
         return self._only_assigns and all(is_plain(value_at(place)) for place in self.places)
 
     def _search(self, place: SettingPlace, depth: int) -> None:
+        """Note what the library's function at `place` assigns, and follow its calls up to `depth`."""
         owner = place._replace(path=place.path[:-1])
         member = value_at(place)
         function = member.__func__ if type(member) in (MethodType, classmethod, staticmethod) else member
