@@ -189,6 +189,7 @@ def _short(value: Any) -> str:
 
 
 def _effect(state: RunState, proposal: Proposal) -> str:
+    """One line on what applying the proposal does to the run."""
     if changes_queue(state, proposal):
         return f"applies to {NEW_CASES}"
     effect = proposal.effect
@@ -212,6 +213,7 @@ def effect_text(effect: Effect) -> str:
 
 
 def _estimate(state: RunState, proposal: Proposal) -> str:
+    """One line on the work and the money that the proposal's nodes are expected to need."""
     effect = proposal.effect
     assert effect is not None
     is_guess = effect.estimate is not None and effect.estimate.untimed

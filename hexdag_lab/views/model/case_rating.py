@@ -71,6 +71,7 @@ def kept_note(case: Case, value: str | None) -> str:
 
 
 def _parts(case: Case, rating: Rating) -> Iterator[RatedPart]:
+    """The case's actions and results, each beside what the rating expects of it."""
     expect = rating.expect
     steps = case.run_state.steps.entries
     calls = [call for call in calls_in(steps[id_] for id_ in case.row.steps) if call.is_action]
@@ -173,6 +174,7 @@ def _identifying(call: RatedPart, calls: list[RatedPart]) -> FieldValues:
 
 
 def _typed_fields(part: RatedPart, texts: Mapping[str, str]) -> FieldValues:
+    """The expected values after the user's edit: the fields whose `texts` differ from what the case did."""
     before = part.expected or {}
     fields = {}
     for path, like in (before | part.found).items():

@@ -31,6 +31,7 @@ def cell_waves_data(cells: MarkedCells, running: int | None = None) -> CellWaves
 
 
 def _progress(cells: MarkedCells, running: int | None) -> list[NodeProgress]:
+    """Whether each node is done, running or waiting, while the cell at `running` is executed."""
     nodes = cells.graph.nodes
     if running is None:
         return ["done"] * len(nodes)

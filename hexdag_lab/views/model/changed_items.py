@@ -27,6 +27,7 @@ class ChangedItemLists:
         self._made: dict[str, tuple[object, ChangedItems]] = {}
 
     def of(self, maps: Mapping[str, ItemChanges]) -> list[ChangedItems]:
+        """The changed items of each map. A map whose records are as last time is not compared again."""
         made, self._made = self._made, {}
         faults: list[ChangedItems] = []
         for node, changes in maps.items():

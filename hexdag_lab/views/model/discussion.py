@@ -115,6 +115,7 @@ def _graph_after(proposal: Proposal, base: Dag) -> Dag | None:
 
 
 def _revision(state: RunState, proposal: Proposal) -> RevisionData | None:
+    """What a proposal changes against its previous revision or its base, as lines and a small graph."""
     if state.queue is not None and not proposal.changeset.edges:  # the picture would push the test out of sight
         return None
     old = state.versions[proposal.base - 1].dag

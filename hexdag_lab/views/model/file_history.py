@@ -124,6 +124,7 @@ def _join_comparable(versions: Sequence[FileVersion], rows: Sequence[FileVersion
 
 
 def _are_comparable(earlier: FileVersion, later: FileVersion, test_rows: Mapping[int, str]) -> bool:
+    """Whether two versions were scored with one metric on the same test rows."""
     before, after = earlier.score, later.score
     if before.metric != after.metric:
         return False

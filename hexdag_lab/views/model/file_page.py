@@ -82,6 +82,7 @@ def _answer_of_plan(
 
 
 def _answer(version: FileVersion, text: ReportText, history: FileHistory, present: FileCode | None) -> CheckAnswer:
+    """The latest check's answer, with its findings moved to the lines of the `present` code."""
     findings = [*text.findings, *text.findings_of_edit]
     is_present = version is history[-1]
     if (code := version.stored_code) is not None and present is not None:

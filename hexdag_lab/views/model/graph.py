@@ -87,6 +87,7 @@ class Stream:
         return found
 
     def _snapshot(self, state: RunState) -> dict[str, Any]:
+        """The message with the whole graph. Nodes that were drawn before keep their places."""
         drawn, same = self._drawn, state.run == self._run
         if drawn is None or not same or state.version != self._version or _open(state) != self._shown:
             drawn = self._drawn = Drawn(state, drawn.places if drawn is not None and same else None)
@@ -284,6 +285,7 @@ def layout(
 
 @last_answer
 def _fresh(dag: Dag) -> Places:
+    """Lay out a graph: a column for each wave, with each node near the mean row of its neighbours."""
     waves = dag.waves
     rows = {name: float(row) for wave in waves for row, name in enumerate(wave)}
     order = [list(wave) for wave in waves]

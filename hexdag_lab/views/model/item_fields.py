@@ -57,6 +57,7 @@ def changed_fields(before: Any, after: Any) -> dict[CellPath, tuple[str, str]]:
 
 
 def _told_apart(name: str, before: Any, after: Any) -> tuple[str, str]:
+    """Texts of two different values that also look different: with quotes or types, if they need them."""
     old = shown_text(before, name)
     new = shown_text(after, name)
     if old.split() != new.split():

@@ -71,6 +71,7 @@ class ItemTable:
             self._fill_in_old()
 
     def _fill_in_old(self) -> None:
+        """Show an earlier version's result or error for the items that have no new one yet."""
         items = self._items
         results = self._values["result"] = list(items.results)
         self._errors = list(items.errors)
@@ -85,6 +86,7 @@ class ItemTable:
         )
 
     def _compare(self) -> ChangedSince | None:
+        """Find the items that have changed since an earlier version, and summarize them for the table's head."""
         versions = self._items.earlier_versions
         if not versions:
             return None

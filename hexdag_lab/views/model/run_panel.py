@@ -132,6 +132,7 @@ def failures(state: RunState) -> list[dict[str, str]]:
 
 
 def _word(state: RunState, viewer: str) -> str:
+    """The run's status in a few words for the header. What waits for the viewer comes first."""
     proposals = (state.proposals[id_] for id_ in state.open)
     waiting = (proposal for proposal in proposals if viewer in needed_for(state, proposal, viewer).names)
     if viewer and (first := next(waiting, None)) is not None:

@@ -41,6 +41,7 @@ class Spans:
         self.taken = len(events)
 
     def _one(self, event: ev.AnyEvent) -> None:
+        """Begin, end or drop the span of an attempt, according to one event."""
         match event:
             case ev.NodeStarted():
                 self._close(event.node, event.at, "again")

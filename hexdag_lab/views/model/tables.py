@@ -132,6 +132,7 @@ def _call_line(call: Call) -> str:
 
 
 def _earned(standing: Standing | None) -> TableCell:
+    """The cell with a voter's earned trust, and the ballots behind it."""
     if standing is None or not standing.evidence:
         return toned("no evidence yet", "dim")
     known = len(standing.evidence)

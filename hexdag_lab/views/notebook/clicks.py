@@ -49,6 +49,7 @@ def _intercept_requests(kernel: Any) -> None:
 
 
 def _take_if_ours(kernel: Any, frames: list[Any]) -> bool:
+    """Deliver a raw kernel message at once if it is for one of our widgets, and say whether it was."""
     session = kernel.session
     try:
         _, parts = session.feed_identities(frames, copy=False)

@@ -38,6 +38,7 @@ class LiveCells:
         graph.on_sync, graph.on_cell, graph.on_stop = self._synced, self._displays.cell_ended, self._displays.stop
 
     def _synced(self) -> None:
+        """After the graph has followed a cell, print the remarks that are new, and offer their buttons."""
         run = run_variable(self._graph.run_id)
         self._told |= {line.replace(f"{self._run}.", f"{run}.") for line in self._told}  # a new variable is no news
         self._run = run
@@ -90,6 +91,7 @@ class LiveCells:
         display_until_decided(draw, [(feed, proposal)])
 
     def _remarks(self, view: RunView) -> Iterator[str]:
+        """A sentence for each way in which the notebook's cells and the run's graph differ."""
         sync, defined = self._graph.sync, self._graph.defined
         if sync.problem:
             yield sync.problem

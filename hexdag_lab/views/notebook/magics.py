@@ -156,6 +156,7 @@ class Magics:
         return found[-1]
 
     def _run(self, run: str | None) -> Run:
+        """The named run, or else the latest active one."""
         lab = self._lab()
         if run is None:
             rows, live = lab.runs(), {follower.run_id for follower in followers}
@@ -254,6 +255,7 @@ _OPTIONS_AND_REASON = re.compile(
 
 
 def _proposal_of(line: str) -> Any:
+    """Parse the first line of `%%propose` into its options and its reason."""
     parser = _Words(prog="%%propose", add_help=False)
     parser.add_argument("--by", default=None)
     parser.add_argument("--run", default=None)

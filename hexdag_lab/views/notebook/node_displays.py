@@ -215,6 +215,7 @@ class NodeDisplays:
             self._redraw(in_cell=False)
 
     def _redraw(self, *, in_cell: bool) -> None:
+        """Update the outputs that have changed below the nodes' cells, and add new ones."""
         if self._stopped:
             return
         view = self._graph.view

@@ -68,6 +68,7 @@ def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
 
 
 def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
+    """The mark and the words for a node's state. A result from before `since` is "up to date"."""
     rec, behind = view.state.nodes.get(name), view.behind.get(name)
     if rec is None:
         return "○", f"has not run: {behind}" if behind else "is not in the graph"

@@ -34,6 +34,7 @@ class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no typ
         hear_beside_cells(self.no, lambda _: self.no.click())
 
     def _answer(self) -> None:
+        """Make the proposal after a click on yes, and show its state until it is decided."""
         self.yes.disabled = self.no.disabled = True
         try:
             self.proposal = self._propose()

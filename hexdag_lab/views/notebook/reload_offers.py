@@ -75,6 +75,7 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
 
 
 def _changed(state: RunState, value: Any) -> list[str]:
+    """The nodes of the run whose code the newly defined `value` would replace."""
     if not _may_be_in(state.dag, value):  # the digest of a mere helper would cover all that it reaches
         return []
     try:

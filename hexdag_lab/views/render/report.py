@@ -162,6 +162,7 @@ class _Cards:
         return [self._index(state, proposal) for proposal in found]
 
     def _index(self, state: RunState, proposal: Proposal) -> int:
+        """The index in `all` of the proposal's card at this moment. An unchanged card is stored once."""
         before, index = self._latest.get(proposal.id, (None, -1))
         if before is proposal and proposal.terminal:
             return index

@@ -223,6 +223,7 @@ def wave_lines(state: RunState) -> Group:
 
 
 def _graph(state: RunState, width: int, most: int) -> Table:
+    """The waves as columns: as many around the current one as fit into `width`."""
     waves = models.waves(state)
     current = models.wave(state)[0] - 1
     columns = [_wave(rows, most) for rows in waves]
@@ -256,6 +257,7 @@ def _window(widths: list[int], current: int, width: int) -> tuple[int, int]:
 
 
 def _wave(rows: tuple[models.NodeRow, ...], most: int) -> Text:
+    """A wave in at most `most` lines. Urgent nodes are kept, and the rest are counted."""
     shown = set(range(len(rows)))
     if len(rows) > most:
         shown = set(sorted(shown, key=lambda i: (RANK.get(rows[i].state, 4), not rows[i].new, i))[: most - 1])

@@ -177,6 +177,7 @@ def _change_rows(changes: ChangedLines, width: int) -> list[Text]:
 
 
 def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
+    """Each finding and remark in a whole and a one-line form, so that the report can shrink to fit."""
     entries = []
     for finding in text.problems:
         style = _STYLES[finding.state]
@@ -210,6 +211,7 @@ def _fit(entries: list[_ReportEntry], room: int, width: int, full_command: str, 
 
 
 def _rows(sentence: str, width: int, style: str = "", *, indent: str = "", most: int = MAX_ROWS) -> list[Text]:
+    """Wrap a sentence into at most `most` rows of the terminal."""
     if not sentence:
         return []
     lines = rows_of(indent + safe_line(sentence), width)

@@ -119,6 +119,7 @@ class BoardSession:
                 self._tell(None, str(error))
 
     def _tell(self, state: RunState | None, error: str) -> None:
+        """Send the page what has changed in the study since the last message."""
         viewer = self._user.viewer
         message: BoardMessage = {"t": "ledger", "study": self._study.id, "seq": self._seq, "rows": [], "error": error}
         head = self._head if state is None else board.head(self._run.feed.state, state, self._study.id, viewer)

@@ -109,6 +109,7 @@ class CasePages:
         return {"number": number, "name": name, "text": text, "remark": remark}
 
     def _row(self, view: RunView, case: Case) -> tuple[object, ItemTableRow]:
+        """A case's table row, with the facts that it was made from. It is reused while those are equal."""
         state = view.state
         row = queue_of(state).case(case.key)  # `case.row` would read the archive
         assert row is not None
@@ -164,6 +165,7 @@ class _CaseSelection:
         return [queue.key_at(numbers[place]) for place in order]
 
     def _changed_numbers(self, queue: QueueState) -> Iterable[int]:
+        """The numbers of the cases that may have entered or left the filter since the last look."""
         seen = self._seen
         if seen is None or [column.test for column in seen.tests] != [column.test for column in queue.tests]:
             self._found.clear()

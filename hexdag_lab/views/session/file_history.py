@@ -82,6 +82,7 @@ class FilePart(ABC):
         self._look(reads_store=time.monotonic() >= self._read_at + REFRESH_INTERVAL)
 
     def _look(self, *, reads_store: bool = True) -> None:
+        """Read the file's history again, and send the page the parts that have changed."""
         if self._shown is None:
             return
         parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": ""} if self._is_alone else {}

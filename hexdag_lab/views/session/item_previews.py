@@ -69,6 +69,7 @@ class _MapPreviews:
             row["item_fields"] = self._fields.get(row["id"], [])
 
     def _read(self, ids: set[str], view: RunView) -> None:
+        """Load the fields of the item or case behind each waiting request in `ids`."""
         for step in view.state.steps.waiting_in(self._node):
             if step.intent.place.stage:
                 for id_ in ids & {step.request, step.id}:

@@ -103,6 +103,7 @@ class RunPart(ABC):
             screen.draw(state)
 
     def _tell(self, _: RunState | None = None) -> None:
+        """Send the page the parts that have changed."""
         if (screen := self._screen) is None:
             return
         parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": str(self.updates.broken or "")}

@@ -213,6 +213,7 @@ class RunScreen:
         return dict(self._found)
 
     def _label(self, labels: Mapping[str, str], old: list[str], calls: dict[str, tuple[str, str]]) -> None:
+        """Send the graph the labels that have changed, and the `old` nodes, whose results are outdated."""
         changed = {name: text for name, text in labels.items() if self._labels.get(name) != text}
         changed |= dict.fromkeys(self._labels.keys() - labels.keys(), "")
         message = LabelsMessage(t="labels", labels=changed, stale=old)

@@ -119,6 +119,7 @@ class StudyCellSession:
             self._board.receive({"t": "board"})
 
     def _look(self) -> None:
+        """Follow the search's present study and fix, and update the cell and its saved picture."""
         if not self._is_shown and self._update_picture is None:
             return
         try:
@@ -208,6 +209,7 @@ class StudyCellSession:
         self._card, self._proposal = None, ""
 
     def _release(self) -> None:
+        """Close the cell's parts, and stop following the study unless the saved picture still needs it."""
         self._close_card()
         self._close_history()
         if self._board is not None:
@@ -219,6 +221,7 @@ class StudyCellSession:
             self._study, self._board = None, None
 
     def _answer(self, request: CellRequest) -> None:
+        """Do what a button has asked for, and tell the page that it is done, or why not."""
         done: DoneMessage = {"t": "done", "n": request["n"], "text": ""}
         try:
             if request["ask"] == "merge":
@@ -256,6 +259,7 @@ class StudyCellSession:
                 self._write_files(request.get("proposal", ""), undo=request["ask"] == "undo")
 
     def _write_files(self, id_: str, *, undo: bool) -> None:
+        """Write an approved change into the user's files, or with `undo` the version before it."""
         path = self._search.path
         change = find_change(self._search, id_)
         if path is None or change is None:

@@ -114,6 +114,7 @@ class Updates:
         return idle
 
     def _run(self) -> None:
+        """The thread's loop: do the queued work, update the screen, and pause."""
         while not self._over and not self._idle():
             self._woken.wait(self._rest())
             self._woken.clear()
@@ -147,6 +148,7 @@ class Updates:
             self._refresh()
 
     def _look_at_run(self) -> None:
+        """Redraw the graph if the run has changed. The text follows when it is due, or at once for a new vote."""
         if self._feed is None:
             self._due = _NEVER
             return

@@ -310,6 +310,7 @@ class Workbench:
             self._run.draw(state)
 
     def _tell(self, _: RunState) -> None:
+        """Send the page the open run's parts."""
         if self._run is None or not self._greeted:
             return
         notice = ""

@@ -66,6 +66,7 @@ class _JsonHandler(RequestHandler):
         self.lab, self.tokens, self.rates = lab, tokens, rates
 
     def prepare(self) -> None:
+        """Check the token, the rate and the size of a request before its body is read."""
         if isinstance(self.request.connection, HTTP1Connection):
             self.request.connection.set_max_body_size(sys.maxsize)
         self.body, self.refused = bytearray(), False
