@@ -48,6 +48,9 @@ class RecordedStep:
         corrected_by: Who has corrected its arguments; empty if nobody has.
         changing: The fields of `injected` that have differed twice from its requests, so that no yes covers them.
         message: For a receive, the key of the case that it has got; empty if none came.
+        speaker: The name of the agent that has taken it, as in `ModelCall`; empty if none is known.
+        began: In unix seconds; None if it is not `recorded`. So is `ended`, also while it waits or runs.
+        waited: The seconds from `began` on that it has waited for people or a message.
     """
 
     node: str
@@ -78,6 +81,10 @@ class RecordedStep:
     changing: tuple[str, ...] = ()
     is_sent: bool = False
     message: str = ""
+    speaker: str = ""
+    began: float | None = field(default=None, compare=False)
+    ended: float | None = field(default=None, compare=False)
+    waited: float = field(default=0.0, compare=False)
 
     @property
     def is_estimate(self) -> bool:

@@ -125,6 +125,7 @@ class StepReader:
             why_no_text=why if intent.message else "",
             message=intent.message,
         )
+        step = replace(step, began=entry.at - step.seconds, ended=entry.at, waited=step.seconds)
         if why or not intent.message or entry.outcome is None or entry.outcome.value is None:
             return step
         if not self._previews:
@@ -168,11 +169,21 @@ class StepReader:
             request=entry.request,
             why_no_text=why,
         )
+        step = self._with_times(step, entry)
         if outcome is None:
             return step
         if outcome.state != "done" or step.is_sent:
             return replace(step, error=outcome.fault if why else outcome.error)
         return step if why else self._with_result(step, outcome)
+
+    def _with_times(self, step: RecordedStep, entry: StepEntry) -> RecordedStep:
+        """A call that needs a vote begins with its request."""
+        request = None if entry.is_replay else self._state.proposals.get(entry.request)
+        began = entry.at if request is None else min(request.at, entry.at)
+        if entry.state == "waiting":
+            return replace(step, began=began)
+        ended = None if entry.state == "running" else entry.at + step.seconds
+        return replace(step, began=began, ended=ended, waited=entry.at - began)
 
     def _with_result(self, step: RecordedStep, outcome: StepOutcome) -> RecordedStep:
         kept = outcome.value
@@ -260,19 +271,25 @@ def _model_step(call: ModelCall) -> RecordedStep:
         call=call,
         state="raised" if call.fault else "done",
         id=call.id,
+        began=call.at - call.seconds,
+        ended=call.at,
         why_no_text=call.why_no_text,
     )
 
 
 def _question_step(question: Question, why_no_text: str) -> RecordedStep:
     ask = question.ask
+    waited = (question.answered_at or question.at) - question.at
     step = RecordedStep(
         node=question.node,
         item=ask.item,
         kind="question",
         name=question.id,
         arguments={},
-        seconds=(question.answered_at or question.at) - question.at,
+        seconds=waited,
+        began=question.at,
+        ended=question.answered_at if question.by else None,
+        waited=waited,
         approved_by=(question.by,) if question.by else (),
         state="done" if question.by else "waiting",
         id=question.id,

@@ -85,6 +85,12 @@ class ConversationPage:
             "step_id": turn.step_id,
             "depth": turn.depth,
             "omitted": sum(max(0, len(text) - most) for text in texts),
+            "speaker": clean(turn.speaker, MAX_NAME),
+            "hands_to": clean(turn.hands_to, MAX_NAME),
+            "began": turn.began,
+            "ended": turn.ended,
+            "waited": turn.waited,
+            "cost": turn.cost,
         }
         if changes := changed_texts(turn):
             data["changes"] = [(name, within(proposed), within(ran)) for name, proposed, ran in changes]

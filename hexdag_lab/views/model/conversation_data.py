@@ -38,6 +38,7 @@ class TurnData(TypedDict):
     """A `ConversationTurn`.
 
     Attributes:
+        role: "result" is that of a tool, after the turns that were taken inside it.
         images: `data:` URLs. A page loads no other.
         omitted: The number of characters that its texts lack.
         changes: For each argument that did not run as proposed, its name, that value and the real one.
@@ -46,7 +47,7 @@ class TurnData(TypedDict):
         vote: A call that waits for a decision. `question` is an open one, as its card has it.
     """
 
-    role: Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive"]
+    role: Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive", "result"]
     name: str
     text: str
     thinking: str
@@ -60,6 +61,12 @@ class TurnData(TypedDict):
     step_id: str
     depth: int
     omitted: int
+    speaker: str
+    hands_to: str
+    began: float | None
+    ended: float | None
+    waited: float
+    cost: float | None
     changes: NotRequired[list[tuple[str, str, str]]]
     injected: NotRequired[list[FieldData]]
     done_at: NotRequired[float]

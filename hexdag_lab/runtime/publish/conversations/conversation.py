@@ -43,6 +43,11 @@ class ConversationTurn:
         depth: The number of tool calls inside which it was taken.
         proposed_arguments: What the caller has asked for, if the tool ran with other `arguments`; else None.
         injected: The plain data that a framework has handed to the tool.
+        speaker: The name of the agent whose turn it is; empty if none has spoken yet.
+        hands_to: For a handoff, the name of the speaker that takes over; else empty.
+        began: In unix seconds; None if it is no recorded step. So is `ended`, also while it waits or runs.
+        waited: The seconds from `began` on that it has waited for people or a message.
+        cost: Dollars; None if the price is unknown.
     """
 
     role: TurnRole
@@ -62,6 +67,12 @@ class ConversationTurn:
     depth: int = 0
     proposed_arguments: dict[str, Any] | None = None
     injected: dict[str, Any] = field(default_factory=dict)
+    speaker: str = ""
+    hands_to: str = ""
+    began: float | None = field(default=None, repr=False, compare=False)
+    ended: float | None = field(default=None, repr=False, compare=False)
+    waited: float = field(default=0.0, repr=False, compare=False)
+    cost: float | None = field(default=0.0, repr=False)
 
 
 @dataclass(frozen=True, kw_only=True)

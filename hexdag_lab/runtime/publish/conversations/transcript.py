@@ -79,6 +79,8 @@ class Transcript:
 
     def _add(self, turn: ConversationTurn, part: PromptPart | None = None) -> int:
         number = len(self._turns)
+        if self._speakers:
+            turn.speaker = self._speakers[self._speaker].name
         self._turns[number] = turn
         if part is not None:
             self._note(part, number)
@@ -127,18 +129,18 @@ class Transcript:
     def _change_speaker(self, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
         is_unsaid = not content.system and (content.has_stored_history or step.why_no_text)
         system = self._speaker[1] if is_unsaid else content.system
-        key = step.name, system
+        key, before = (step.name, system), self._speaker
+        self._speaker = key
         if key not in self._speakers:
             name = (step.call and step.call.agent) or f"Speaker {len(self._speakers) + 1}"
             self._speakers[key] = _Speaker(
                 name, ConversationTurn(role="speaker", name=name, text=system, depth=step.depth)
             )
             self._add(self._speakers[key].first_turn)
-        elif key != self._speaker:
+        elif key != before:
             self._add(
                 ConversationTurn(role="speaker", name=self._speakers[key].name, notes=["again"], depth=step.depth)
             )
-        self._speaker = key
         speaker = self._speakers[key]
         speaker.totals = speaker.totals.plus(receipt)
         speaker.first_turn.notes = [step.name, str(speaker.totals)]
@@ -291,6 +293,7 @@ class Transcript:
 
 def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     turn.step, turn.step_id, turn.depth = index, step.id, step.depth
+    turn.began, turn.ended, turn.waited, turn.cost = step.began, step.ended, step.waited, step.cost
     turn.error = step.error or ""
     turn.state = step.state if step.recorded else ""
     if step.state in _STATES:
