@@ -2309,6 +2309,7 @@ export interface ComparedStage {
  * A `ConversationTurn`.
  *
  * Attributes:
+ *     role: "result" is that of a tool, after the turns that were taken inside it.
  *     images: `data:` URLs. A page loads no other.
  *     omitted: The number of characters that its texts lack.
  *     changes: For each argument that did not run as proposed, its name, that value and the real one.
@@ -2317,7 +2318,7 @@ export interface ComparedStage {
  *     vote: A call that waits for a decision. `question` is an open one, as its card has it.
  */
 export interface TurnData {
-  role: "speaker" | "system" | "user" | "model" | "tool" | "action" | "question" | "receive";
+  role: "speaker" | "system" | "user" | "model" | "tool" | "action" | "question" | "receive" | "result";
   name: string;
   text: string;
   thinking: string;
@@ -2331,6 +2332,12 @@ export interface TurnData {
   step_id: string;
   depth: number;
   omitted: number;
+  speaker: string;
+  hands_to: string;
+  began: number | null;
+  ended: number | null;
+  waited: number;
+  cost: number | null;
   changes?: [string, string, string][];
   injected?: FieldData[];
   done_at?: number;
