@@ -117,6 +117,7 @@ class Remote:
             raise
 
     async def _asked_leader(self, run: str, message: Message | LeaderRequest) -> Any:
+        """Puts a command into the store's inbox and polls for the leader's answer. Raises `Unanswered` without one."""
         id_ = await self._sent(run, message)
         began, pause = time.monotonic(), SOONEST
         while (waited := time.monotonic() - began) < TIMEOUT:

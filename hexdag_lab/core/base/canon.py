@@ -78,6 +78,7 @@ def plain(value: Any, other: Other | None = None) -> Any:
 
 
 def _copy(value: Any, depth: int, other: Other | None) -> Any:
+    """Deep-copies `value` into built-in types. `other`, if given, copies whatever is not a plain value or container."""
     check_depth(depth)
     kind = type(value)
     if kind in _IMMUTABLE:

@@ -48,6 +48,7 @@ def record(cls: type[T]) -> type[T]:
     blank = cache(made)  # records with only default values are shared
 
     def to_data(value: Any) -> dict[str, Any]:
+        """Encodes a record as a dict with its tag under "!", without the fields that have their default."""
         data = {"!": tag}
         for name, key, default in defaults:
             item = getattr(value, name)

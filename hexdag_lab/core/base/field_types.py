@@ -137,6 +137,7 @@ def _builtins_in(hint: Any) -> frozenset[type]:
 
 @cache
 def _check_for(hint: Any) -> Converter:
+    """Builds the function that checks and converts a value for the type annotation `hint`."""
     origin, arguments = get_origin(hint), get_args(hint)
     if hint in _SIMPLE:
         return _SIMPLE[hint]
@@ -213,6 +214,8 @@ def _scalar(value: Any) -> Any:
 
 
 def _one_of(checks: list[Converter], optional: bool) -> Converter:
+    """Builds the check of a union: the first of `checks` that accepts the value wins."""
+
     def check(value: Any) -> Any:
         if value is None and optional:
             return None
@@ -228,6 +231,8 @@ def _one_of(checks: list[Converter], optional: bool) -> Converter:
 
 
 def _tuple_of(checks: list[Converter], any_length: bool) -> Converter:
+    """Builds the check of a tuple: one check for each position, or one for all items if `any_length`."""
+
     def check(value: Any) -> Any:
         if not isinstance(value, tuple | list) or not (any_length or len(value) == len(checks)):
             raise _Mismatch("a list" if any_length else f"a list of {len(checks)} items")

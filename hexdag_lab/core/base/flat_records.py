@@ -17,6 +17,7 @@ def store_flat(kind: type[Any], order: Sequence[str]) -> None:
     rank = {key: index for index, key in enumerate(order)}
 
     def to_data(value: Any) -> dict[str, Any]:
+        """Encodes a record as one dict, into which the fields of its parts are merged."""
         data: dict[str, Any] = {}
         for field in fields(kind):
             item = encode(getattr(value, field.name))

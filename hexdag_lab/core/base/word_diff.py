@@ -90,6 +90,7 @@ def _blocks(diff: Sequence[str]) -> Iterator[tuple[str, list[int]]]:
 
 
 def _mark_block(diff: Sequence[str], section: str, block: list[int]) -> Iterator[MarkedLine]:
+    """Yields the removed and added lines at the positions `block` of a diff, with their changed words marked."""
     removed = [position for position in block if diff[position].startswith("-")]
     added = [position for position in block if diff[position].startswith("+")]
     old = "\n".join(diff[position][1:] for position in removed)
@@ -123,6 +124,7 @@ def inline_changes(old: str, new: str) -> list[tuple[str, str, str]]:
 
 
 def _changed_spans(old: str, new: str) -> tuple[list[WordSpan], list[WordSpan]]:
+    """The character ranges of the words that differ: first those in `old`, then those in `new`."""
     was = list(_WORD.finditer(old))
     now = list(_WORD.finditer(new))
     before: list[WordSpan] = []
@@ -207,6 +209,7 @@ def _strip(stretches: Sequence[LineSegment]) -> tuple[LineSegment, ...]:
 
 
 def _with_context(stretches: tuple[LineSegment, ...], context: int) -> tuple[LineSegment, ...]:
+    """Shortens the unchanged segments of a line to the words next to a change, with "…" for the rest."""
     shown = []
     for index, (text, is_changed) in enumerate(stretches):
         short = text
@@ -224,6 +227,7 @@ def _first_words(text: str, most: int) -> str:
 
 
 def _cut_end(stretches: tuple[LineSegment, ...], width: int, length: Callable[[str], int]) -> tuple[LineSegment, ...]:
+    """Truncates the segments of a line to `width` columns, with "…" at the cut."""
     shown = []
     room = width - 1
     for stretch in stretches:

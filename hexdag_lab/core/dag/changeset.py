@@ -499,6 +499,7 @@ def _wire_at(dag: Dag, edge: Edge) -> Wire | None:
 
 
 def _node_conflict(name: str, change: NodeChange, entry: Entry | None) -> Conflict:
+    """Describes the conflict between our `change` of a node and its `entry` in the graph that we rebase on."""
     ours = "removes it" if change.new is None else "adds it" if change.old is None else "changes it"
     theirs = "it was removed" if entry is None else "it was added" if change.old is None else "it was changed"
     if change.old is None:
@@ -526,6 +527,7 @@ def _names(changeset: Changeset) -> tuple[str, ...]:
 
 
 def _to_data(changeset: Changeset) -> dict[str, Any]:
+    """Encodes a changeset as JSON-able data. Its nodes share one table of source texts."""
     sources = SourceTable()
     data = {
         "base": changeset.base.hex(),

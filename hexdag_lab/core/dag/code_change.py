@@ -126,6 +126,7 @@ def _without_overruled(old: NodeSpec, new: NodeSpec) -> NodeSpec:
 
 
 def _renewed(old: NodeSpec, new: NodeSpec, given: Any) -> NodeSpec:
+    """The spec that results from reloading the node `old`. The type of `given` decides how much of `old` is kept."""
     if isinstance(given, NodeSpec):
         return new
     params = {**own_params(old), **new.params}

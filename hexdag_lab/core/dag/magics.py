@@ -75,6 +75,7 @@ class _Header(NamedTuple):
         return tree.body
 
     def _in_function(self, statements: list[ast.stmt]) -> list[ast.stmt]:
+        """Wraps `statements` in a function and a call of it, so that their variables are local."""
         last = statements[-1]
         [function] = self._parse(f"def {_TIMED}(): pass")
         assert isinstance(function, ast.FunctionDef)
@@ -106,6 +107,7 @@ def _strip_prompts(lines: list[str], start: int) -> None:
 
 
 def _translate_body(lines: list[str]) -> tuple[list[str], ast.Module]:
+    """Translates the line magics of a cell, which may be indented as a whole. Returns its lines and its syntax tree."""
     code = list(filter(_is_code, lines))
     if not code or not code[0][0].isspace():
         return lines, _translate_line_magics(lines)
@@ -121,6 +123,7 @@ def _translate_body(lines: list[str]) -> tuple[list[str], ast.Module]:
 
 
 def _translate_cell_magics(lines: list[str], filled: list[int]) -> list[_Header]:
+    """Rewrites the `%%` magics that begin a cell, in place. Returns those whose options still have to be read."""
     headers = []
     for index in filled:
         magic = _CELL_MAGIC.fullmatch(lines[index].rstrip())
@@ -160,6 +163,7 @@ def _translate_line_magics(lines: list[str]) -> ast.Module:
 
 
 def _translate_line(line: str) -> str | None:
+    """The Python for a line with a magic, a shell command or a `?`; None for any other line."""
     if question := _HELP.fullmatch(line):
         return f"{question[1]}pass"
     magic = _MAGIC.fullmatch(_INSTALL.sub(r"\1%", line).rstrip())
@@ -213,6 +217,7 @@ def _is_time(call: ast.Call) -> bool:
 
 
 def _wrapped_statements(call: ast.expr) -> list[ast.stmt]:
+    """The statements inside a translated magic that wraps Python code, such as `%time`; none for other calls."""
     match call:
         case ast.Call(ast.Attribute(ast.Call(ast.Name("get_ipython")), method), arguments):
             texts = [getattr(argument, "value", None) for argument in arguments]

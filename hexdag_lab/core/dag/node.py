@@ -166,6 +166,7 @@ class NodeSpec:
             put(self, "inputs", self._checked_inputs())
 
     def _checked_inputs(self) -> FrozenDict[str]:
+        """Checks that `inputs` maps parameters of the function to names, and returns it in canonical form."""
         given: Any = self.inputs  # it is checked here
         if not isinstance(given, Mapping) or not all(isinstance(name, str) for name in given.values()):
             example = "{'text': 'draft'}"
@@ -200,6 +201,7 @@ class NodeSpec:
         put(self, "fn", node.__hexdag_fn__)
 
     def _check(self) -> None:
+        """Raises if an option has an invalid value, or if a parameter or a callback does not fit the function."""
         for name, fits, expected in RULES:
             value = getattr(self, name)
             if value is not DEFAULTS[name] and not fits(value):

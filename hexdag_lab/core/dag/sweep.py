@@ -43,6 +43,7 @@ def _axis(node: str, param: str, given: Any) -> list[Any]:
 
 
 def _name(node: str, point: tuple[Any, ...]) -> str:
+    """The name of the sweep's node for one combination of values, such as `fit_3_linear`. Raises if it is invalid."""
     texts = [value.name if isinstance(value, Enum) else _text(value) for value in point]
     words = [re.sub(r"[^\w-]+", "_", text).strip("_") for text in texts]
     name = "_".join([node, *words])

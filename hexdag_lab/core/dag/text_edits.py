@@ -32,6 +32,7 @@ def span(text: str, node: ast.expr | ast.stmt | ast.arg | ast.keyword) -> tuple[
 
 
 def _offset(text: str, number: int, column: int) -> int:
+    """Converts the line number and byte column of a syntax node to an index into `text`."""
     lines = lines_of(text)
     line = lines[number - 1]
     start = sum(map(len, lines[: number - 1]))

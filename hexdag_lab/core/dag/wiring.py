@@ -170,6 +170,7 @@ def gives(up: NodeSpec) -> Any:
 
 
 def _check_in_model(spec: NodeSpec, wires: list[Wire], upstream: Callable[[str], NodeSpec]) -> None:
+    """Raises `TypeMismatch` if the output of an upstream node does not fit the `in_model` of `spec`."""
     wanted = spec.in_model
     filling = [w for w in wires if w.param != MANY]
     needed = {p.name for p in spec.required()} | {w.param for w in filling} | set(spec.params)

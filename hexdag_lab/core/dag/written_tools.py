@@ -43,6 +43,7 @@ class _ToolText:
         self._nodes = list(ast.walk(tree))
 
     def marks(self) -> Iterator[ToolMark]:
+        """Yields a `ToolMark` for each use of `hx.tool` in the text, as a decorator or as a call."""
         for node in self._nodes:
             if isinstance(node, Function):
                 bare = copy(node)
@@ -62,6 +63,7 @@ class _ToolText:
         return names[0] in ("hx", "hexdag_lab") or (imported is not None and "hexdag_lab" in imported.text)
 
     def _mark(self, use: ast.expr, name: str, function: ast.AST) -> ToolMark:
+        """Builds the `ToolMark` for one use of `hx.tool`, from its `name=`, `read_only=` and `approve=`."""
         options = {keyword.arg: keyword.value for keyword in use.keywords} if isinstance(use, ast.Call) else {}
         if "name" in options:
             name = string_of(options["name"]) or name

@@ -224,6 +224,7 @@ class CasesSummary:
 
     @property
     def _outcome(self) -> str:
+        """Says how many cases the proposal fixes, breaks or leaves wrong, with any warning first."""
         total = len(self.cases)
         if len(self.not_checked) == total:
             return "No case could be checked."
@@ -294,6 +295,7 @@ class CasesSummary:
         return " and ".join(counted(count, noun) for noun, count in counts.items() if count)
 
     def _vote_row(self, tool: str) -> ComparedRow:
+        """The table row that compares how many calls of `tool` need a vote before and after the proposal."""
         calls = [call for call in self._voted_calls if call.tool == tool]
         notes = []
         for shift, words in _SHIFTS.items():
@@ -318,6 +320,7 @@ class CasesSummary:
         return row._replace(note=_spell({"varying": statuses["varies"], "not checked": statuses["not_checked"]}))
 
     def _test_row(self, name: str, cases: Sequence[ComparedCase]) -> ComparedRow:
+        """The table row that compares how many of `cases` pass the test function `name` in each version."""
         label = f"{name} in {self._name_group(cases)}"
         row = _count_row("test", name, label, cases, lambda _, run: bool(run.tests.get(name)))
         missing = sum(self.tallies[case.key].status == "not_checked" or _has_raised(case, name) for case in cases)
@@ -347,6 +350,7 @@ class CasesSummary:
         return row._replace(current=round(row.current, SUM_DIGITS), proposed=round(row.proposed, SUM_DIGITS))
 
     def _call_row(self, tool: str, cases: Sequence[ComparedCase]) -> ComparedRow:
+        """The table row that compares how often each version calls `tool` in `cases`, and how the calls differ."""
         label = f"calls of {tool} in {self._name_group(cases)}"
         row = _count_row("calls", tool, label, cases, lambda _, run: sum(call.tool == tool for call in run.actions))
         changes = [

@@ -93,6 +93,7 @@ def _differ_notably(one: float, other: float) -> bool:
 
 
 def _spell_price(before: CostOfPass, after: CostOfPass) -> str:
+    """Says how much more or less a pass costs after the change; empty if that is unknown or negligible."""
     old, new = before.dollars, after.dollars
     if old is None or new is None or not _differ_notably(old, new):
         return ""

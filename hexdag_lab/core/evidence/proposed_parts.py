@@ -83,6 +83,7 @@ def proposed_parts(
 
 
 def _features(step: Gain, change: FeatureChange, earlier: Sequence[ProposedPart]) -> Iterator[ProposedPart]:
+    """Yields one part of the proposal for each feature that `step` adds, with its share of the gain."""
     made_from = {part.feature: part.columns for part in earlier if part.feature}
     shares = _shares(step.gain, change)
     for feature in change.features:
@@ -149,6 +150,7 @@ def parts_to_leave_out(parts: Sequence[ProposedPart], named: Iterable[ProposedPa
 
 
 def _find(parts: Sequence[ProposedPart], name: ProposedPart | str) -> ProposedPart:
+    """The part that `name` identifies: the part itself, its title or its number. Raises unless exactly one matches."""
     if not isinstance(name, ProposedPart | str):
         raise TypeError(f"without= takes parts of the proposal, as in [p.parts[0]], not {name!r}")
     matches = [part for number, part in enumerate(parts, 1) if name in (part, part.title, str(number))]

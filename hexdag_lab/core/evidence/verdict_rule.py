@@ -88,6 +88,7 @@ def rule_on(change: MeasuredChange) -> Ruling:
 
 
 def _explain_chance(change: MeasuredChange) -> str:
+    """Tells the user that the measured difference may be chance, and what data could settle it."""
     test = change.test
     if change.baseline.rows is None or test.interval is None:
         return "The scores differ by no more than chance would explain."

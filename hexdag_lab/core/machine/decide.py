@@ -62,6 +62,7 @@ def apply(
 
 
 def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned) -> Step:
+    """Handles one message and all that follows from it. Returns the `Step` with the events and effects."""
     step = Step(state, message.at, least, sign)
     if state.study is not None:
         study.decide(step, message)
@@ -142,6 +143,7 @@ def unasked(state: RunState) -> list[ef.AskVote]:
 
 
 def _start(step: Step, m: ms.StartRun) -> None:
+    """Starts a new run, unless it exists already or a map exceeds the limit on items."""
     if step.state.started:
         return step.reply(Refused(f"run {m.run} already exists", rule="run-exists", fix="choose another run_id"))
     if m.queue is None and (refused := item_limit.refusal_of_maps(budget_of(m.budget), m.dag.nodes.values())):
@@ -163,6 +165,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
 
 
 def _join(step: Step, m: ms.Join) -> None:
+    """Adds a person or an agent to the run, or updates its seat, and involves it in open votes and plans."""
     if (dropped := signatures.key_dropped(step.state, m.seat)) is not None:
         return step.reply(dropped)
     away = m.seat.hooks is not None and m.seat.id not in step.state.hooks  # as after an Attach without it
@@ -189,6 +192,7 @@ def _leave(step: Step, m: ms.Leave) -> None:
 
 
 def _attach(step: Step, m: ms.Attach) -> None:
+    """Resumes the run under a new controller, and records the results that were lost with the old pool."""
     known = lost_results.lost(step.state)
     gone, again = tuple(n for n in lost_results.only_in_pool(step.state) if n not in known), tuple[str, ...]()
     if not step.state.resting:
@@ -231,6 +235,7 @@ def _resume(step: Step, m: ms.Resume) -> None:
 
 
 def _stop_node(step: Step, m: ms.StopNode) -> None:
+    """Stops a node from spending more, and withdraws its attempt and those submitted downstream of it."""
     refused: Refused | None = proposals.may_steer(step.state, m.by)
     if refused is None and is_stage(step.state, m.node):
         text = f"{m.node} is a stage of a queue, and cannot be stopped by itself"
@@ -261,6 +266,7 @@ def _expect_spending(step: Step, m: ms.ExpectSpending) -> None:
 
 
 def _finish(step: Step, m: ms.Finish) -> None:
+    """Closes a resting run or an idle queue for good, and ends its studies."""
     state = step.state
     refused: Refused | None = proposals.may_steer(state, m.by)
     if refused is None and m.by == state.owner and run_control.is_idle_queue(state):
@@ -292,6 +298,7 @@ def _suspended(step: Step, m: ms.Suspended) -> None:
 
 
 def _tick(step: Step, m: ms.Tick) -> None:
+    """Handles all timers that are due: retries, moves, deadlines, holds and those of a queue."""
     if not step.state.resting:
         attempts.retries_due(step)
         run_control.moves_due(step)
@@ -306,6 +313,7 @@ def _tick(step: Step, m: ms.Tick) -> None:
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
+    """Starts whatever can start now: approved proposals, test jobs, attempts and a queue's walkers."""
     land(step)
     jobs.dispatch(step)  # the end of a test may apply its proposal
     if step.events:

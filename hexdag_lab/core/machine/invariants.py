@@ -40,6 +40,7 @@ def _groups(state: RunState) -> Iterator[str]:
 
 
 def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
+    """Yields each way in which a node's state contradicts the graph, its upstreams or its own record."""
     if set(state.cleanups) != {name for name, entry in state.dag.entries.items() if entry.spec.always}:
         yield "the clean-up of the run is not that of the head version"
     if set(state.nodes) != set(state.dag.entries):
@@ -76,6 +77,7 @@ def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
 
 
 def _money(state: RunState) -> Iterator[str]:
+    """Yields each total of the ledger that disagrees with its accounts, reservations or receipts."""
     ledger = state.ledger
     accounts = dict(ledger.accounts.items())
     if state.paid != sum(each.charged for each in accounts.values()) + sum(paid for paid, _ in ledger.studies.values()):
@@ -93,6 +95,7 @@ def _money(state: RunState) -> Iterator[str]:
 
 
 def _steps(state: RunState) -> Iterator[str]:
+    """Yields each broken rule about actions, such as one that has started without its own approval."""
     steps = state.steps
     actions = [entry for entry in steps.entries.values() if entry.intent.kind == "action"]
     if actions and state.dry_run is not None:
@@ -119,6 +122,7 @@ def _steps(state: RunState) -> Iterator[str]:
 
 
 def _waits(state: RunState) -> Iterator[str]:
+    """Yields each mismatch between the waiting steps, their requests and the states of their nodes."""
     steps = state.steps
     for id_, request in steps.waits.items():
         entry = steps.entries[id_]
@@ -139,6 +143,7 @@ def _waits(state: RunState) -> Iterator[str]:
 
 
 def _claims(state: RunState) -> Iterator[str]:
+    """Yields each broken rule about the leases of nodes with `exclusive=`."""
     held = [claim.name for claim in state.claims.values() if claim.held]
     if len(held) != len(set(held)):
         yield f"two nodes hold one lease: {sorted(held)}"
@@ -153,6 +158,7 @@ def _claims(state: RunState) -> Iterator[str]:
 
 
 def _holds(state: RunState) -> Iterator[str]:
+    """Yields each hold that should have ended, and each node that was submitted ahead of a coming hold."""
     for hold in state.holds:
         if state.resting or hold.agent not in state.seats or hold.node not in state.nodes:
             yield f"{hold.agent} holds the nodes below {hold.node}, but one of them is gone, or the run rests"
@@ -170,6 +176,7 @@ def _is_chained(state: RunState, name: str) -> bool:
 
 
 def _counts(state: RunState) -> Iterator[str]:
+    """Yields each counter, clock or status of the run that disagrees with the records of its nodes."""
     records = state.nodes.values()
     if state.outstanding != sum(rec.submitted for rec in records):
         yield f"outstanding is {state.outstanding}, but {sum(r.submitted for r in state.nodes.values())} are submitted"
@@ -261,6 +268,7 @@ def _versions(state: RunState) -> Iterator[str]:
 
 
 def _proposals(state: RunState) -> Iterator[str]:
+    """Yields each broken rule about proposals, such as one that was applied against its checks or ballots."""
     if set(state.open) != {p.id for p in state.proposals.values() if p.state not in TERMINAL}:
         yield "the list of open proposals is wrong"
     if set(state.approved) != {id_ for id_ in state.open if state.proposals[id_].state is ProposalState.APPROVED}:
@@ -282,6 +290,7 @@ def _proposals(state: RunState) -> Iterator[str]:
 
 
 def _experiments(study: StudyState) -> Iterator[str]:
+    """Yields each mismatch between a study's experiments and its counters, its queue or its best score."""
     made = [one for one in study.experiments.values() if one.id != BASELINE]
     looks = sum(bool(one.look) for one in made)
     if (study.tried, study.looks) != (len(made) - looks, looks):
@@ -307,6 +316,7 @@ def _experiments(study: StudyState) -> Iterator[str]:
 
 
 def _evaluations(study: StudyState) -> Iterator[str]:
+    """Yields each broken rule about a study's evaluations, such as a holdout that is scored before the end."""
     running = {str(one.fence): key for key, one in study.evaluations.items() if one.state is NodeState.RUNNING}
     if running != dict(study.running) or set(study.payers) != set(running.values()):
         yield "the list of running evaluations is wrong"
@@ -322,6 +332,7 @@ def _evaluations(study: StudyState) -> Iterator[str]:
 
 
 def _ending(state: RunState, study: StudyState) -> Iterator[str]:
+    """Yields each broken rule about how a study ends and proposes, and whether its own graph has run."""
     if study.ended and study.queue:
         yield "the study has ended, but some of its experiments have not"
     if (study.proposing or (study.proposed and not study.extensions)) and not study.ended:

@@ -19,6 +19,7 @@ def charge_lost(step: Step, m: ms.Message) -> None:
 
 
 def _is_lost(step: Step, reservation: CallReservation, m: ms.Message) -> bool:
+    """Whether, after the message `m`, nobody is left to report the end of this reserved model call."""
     state, source = step.state, reservation.source
     if isinstance(m, ms.Attach):
         return True

@@ -420,6 +420,7 @@ def _open_questions(
     waiters: FrozenDict[tuple[str, ...]],
     nodes: LayeredMap[NodeRecord] | None,
 ) -> _OpenQuestions:
+    """The unanswered questions that a step or a suspended node waits for, oldest first, and their deadlines."""
     ids = set(waits.values()).difference(votes)
     for id_, names in waiters.items():
         assert nodes is not None

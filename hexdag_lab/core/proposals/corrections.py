@@ -84,6 +84,7 @@ def why_unfit(call: ProposedCall, arguments: str) -> Refused | None:
 
 
 def _refusals(call: ProposedCall, values: dict[str, Any]) -> Iterator[Refused]:
+    """Yields a refusal for each corrected argument that is unknown, not editable, secret or invalid."""
     proposed = json.loads(call.arguments)
     schemas = editable_arguments(call)
     others = f"you can edit {', '.join(schemas)}"

@@ -106,6 +106,7 @@ def nodes_by_tool(dag: Dag) -> dict[str, list[str]]:
 
 
 def _tools_in(specs: Iterable[NodeSpec]) -> defaultdict[str, _Tool]:
+    """Collects the marked tools that these nodes use, by name, from both their live objects and their source text."""
     tools = defaultdict[str, _Tool](_Tool)
     for spec in specs:
         if (source := full_source(spec)) is None:

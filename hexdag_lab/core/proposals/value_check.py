@@ -63,6 +63,7 @@ def _find_fault(schema: Mapping[str, Any], value: Any) -> str:
 
 
 def _fault_of_leaf(leaf: Any, value: Any) -> str:
+    """Why `value` does not fit a pydantic schema of one simple type, such as a date; empty if it fits."""
     expected = LEAF_TYPES[leaf["type"]]
     quoted = shortened(repr(value), MAX_QUOTED)
     if leaf["type"] in ("date", "datetime", "time") and str(value).replace(".", "", 1).isdigit():
@@ -82,6 +83,7 @@ def _fault_of_leaf(leaf: Any, value: Any) -> str:
 
 
 def _fault_by_jsonschema(schema: Mapping[str, Any], value: Any) -> str:
+    """The first way in which `value` violates a JSON schema, with its path; empty if it is valid."""
     import jsonschema
     from referencing import Registry
 

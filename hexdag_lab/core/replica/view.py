@@ -221,6 +221,7 @@ def _place_edges(
 def _misfit(
     specs: Mapping[str, NodeSpec], edge: Edge, wires: list[Wire], rival: Wire | None, wire: Wire
 ) -> _Reason | None:
+    """Why `wire` cannot be added: its parameter is taken or unknown, or the types disagree. None if it can."""
     spec = specs[edge[1]]
     try:
         check_wires(spec, [wire] if rival is None else [rival, wire])

@@ -86,6 +86,7 @@ def _without_equal(calls: Sequence[ActionCall], others: Sequence[ActionCall]) ->
 
 
 def _diff_tool(old: list[ActionCall], new: list[ActionCall]) -> list[ActionChange]:
+    """Compares two lists of calls of one tool, and labels each call as dropped, added, reworded or changed."""
     partners = _pair(old, new)
     paired = set(partners.values())
     changes = [

@@ -127,6 +127,7 @@ class Pace:
 
 
 def _usual(logs: Mapping[str, list[float]]) -> Usual:
+    """Pools the log durations of all kinds of node: their mean, and the variances between and within kinds."""
     if not logs:
         return Usual()
     means = [sum(logs[kind]) / len(logs[kind]) for kind in sorted(logs)]

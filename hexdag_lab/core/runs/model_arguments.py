@@ -100,6 +100,7 @@ def requirements_in(arguments: ModelArguments) -> dict[str, Requirement]:
 
 
 def _common_form(name: str, value: object) -> object:
+    """Converts the value of a model's argument to a form that is the same in all libraries; `...` if it is unknown."""
     kind = _KIND_OF[name]
     if kind == "loss" and isinstance(value, str):
         return _LOSS_OF.get(value.lower(), value)

@@ -150,6 +150,7 @@ def _stale(new: Dag, reopened: set[str], look: RecordOf, given: set[str]) -> set
 
 
 def _edge_refusals(changeset: Changeset, new: Dag, look: RecordOf, free: set[str]) -> list[Refusal]:
+    """Refuses each changed edge into a running or finished node, unless the change says how to handle that node."""
     found = []
     for (up, down), change in changeset.edges.items():
         rec = look(down)

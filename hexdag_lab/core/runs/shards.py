@@ -194,6 +194,10 @@ class ShardTable(NamedTuple):
         return spread._replace(leased=leased, returned=self.returned.difference(progress.leased))
 
     def after_change(self, fence: int, change: ShardChange, worker: str, at: float) -> ShardTable:
+        """Returns the table after a shard was submitted, has changed state or has ended.
+
+        An ended one returns its items.
+        """
         spread = self._replace(changed_at=at)
         if not all(shard.is_idle for shard in self.shards.values()):
             spread = spread._replace(seconds=self.seconds + at - self.changed_at)

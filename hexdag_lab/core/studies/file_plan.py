@@ -371,6 +371,7 @@ def _plan_rows(plan: FilePlan, reader: Reader) -> list[tuple[str, str]]:
 
 
 def _rows_of_prompt(plan: FilePlan, prompt: PromptFacts, reader: Reader) -> list[tuple[str, str]]:
+    """The (heading, text) rows of the printed plan for a study that tunes a prompt."""
     score = f"{plan.metric} = {plan.value_text} on {plan.train_rows + plan.test_rows:,} rows"
     rows = [
         ("Model", plan.headline),

@@ -28,6 +28,7 @@ def format_rows(*rows: tuple[str, str]) -> str:
 
 
 def _format_row(heading: str, text: str) -> str:
+    """Wraps `text` in a column beside its heading, without breaking what `_UNBROKEN` matches."""
     wrapped = fill(
         _UNBROKEN.sub(lambda match: match[0].replace(" ", "\N{NO-BREAK SPACE}"), text),
         WIDTH,

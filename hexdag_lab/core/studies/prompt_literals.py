@@ -90,6 +90,7 @@ def with_template(key: RegionKey, region: str, literal: StringLiteral, template:
 
 
 def _python_literals(region: str) -> Iterator[StringLiteral]:
+    """Yields each string and f-string in the Python code `region`, with its position."""
     tree = _parse_without_magics(region)
     lines = lines_of(region)
     starts = [0, *accumulate(map(len, lines))]
@@ -123,6 +124,7 @@ def _parse_without_magics(region: str) -> ast.Module:
 
 
 def _keys_of(node: ast.AST) -> list[ast.AST | None]:
+    """The children of `node` in which a string is no prompt: keys, docstrings, compared and printed values."""
     match node:
         case ast.Expr(value=key) | ast.Subscript(slice=key):
             return [key]

@@ -60,6 +60,7 @@ def _without_fix(finding: Finding) -> str:
 
 
 def _flaw_of_measurement(evidence: Evidence) -> str:
+    """The first reason to distrust a study's measurement, such as a leak; empty if there is none."""
     if evidence.verdict == "unchecked":
         causes = (finding for finding in evidence.recorded_findings if finding.effect == "leak")
         return next(map(_without_fix, causes), "The result is unchecked")

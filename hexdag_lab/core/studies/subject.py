@@ -164,6 +164,7 @@ class FileSubject:
 
     @property
     def holdout(self) -> HoldoutFacts:
+        """What the rules need to know about the file's test rows: how they were split, and how often they were used."""
         return HoldoutFacts(
             checks=CHECKS,
             is_managed=True,

@@ -230,6 +230,7 @@ class Both(_Combined):
     parts: tuple[Policy, ...]
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """The first no wins. Otherwise waits for pending policies, and then says yes unless a needed yes is missing."""
         opinions = self._opinions(ballots, electorate, now)
         if against := [o for o in opinions if o.verdict is Verdict.NO]:
             return against[0]

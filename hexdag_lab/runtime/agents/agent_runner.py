@@ -217,6 +217,7 @@ class AgentRunner:
         started(self._ask(run, proposal, agent), self._tasks)
 
     async def _ask(self, run: str, proposal: str, agent: str) -> None:
+        """Calls an agent's vote function and submits its ballot. An error or a timeout makes the agent absent."""
         own = await self._ours(run, agent, lambda state: _has_voted(state, proposal, agent))
         if own is None:
             return None
@@ -275,6 +276,7 @@ class AgentRunner:
         started(self._ask_answer(run, question, agent), self._tasks)
 
     async def _ask_answer(self, run: str, question: str, agent: str) -> None:
+        """Calls an agent to answer a node's question, and submits its answer or reports that it has none."""
         own = await self._ours(run, agent, lambda state: bool(state.questions[question].by))
         if own is None:
             return
@@ -301,6 +303,7 @@ class AgentRunner:
         started(self._ask_reply(run, turn, agent), self._tasks)
 
     async def _ask_reply(self, run: str, id_: int, agent: str) -> None:
+        """Runs an agent's turn, and submits what comes of it: words, a proposal or a failure."""
         own = await self._ours(run, agent, lambda state: state.discussion.open_turn(id_, agent) is None)
         view = self._door.view(run).seen_by(agent)
         turn = view.state.discussion.open_turn(id_, agent)
@@ -318,6 +321,7 @@ class AgentRunner:
         self._door.put(run, ms.Replied(time.time(), agent, id_, words, failure))  # ignored after its proposal
 
     async def _call_reply(self, own: AgentFunctions, turn: AgentTurn, view: RunView) -> Changeset | str:
+        """Calls an agent's reply function. Returns the change that it proposes, or its answer in words."""
         if own.reply is None:
             raise _Silent(NOT_HERE)
         replaced = view.state.proposals.get(turn.proposal)
@@ -363,6 +367,7 @@ class AgentRunner:
                 started(self._show(run, agent), self._tasks)
 
     async def _show(self, run: str, agent: str) -> None:
+        """Passes the queued events to an agent's hooks in order, and journals how far it has got."""
         pending = self._queues[run, agent]
         while pending:
             own = await self._ours(run, agent, lambda state: _has_seen(state, agent, pending[-1].seq))
@@ -449,6 +454,8 @@ class AgentRunner:
         return f"its proposal was refused: {said}"
 
     async def _call(self, function: Callable[..., Any], seconds: float, *arguments: Any) -> Any:
+        """Runs an agent's function, sync or async, on a thread. Raises `_TooSlow` after `seconds`."""
+
         def call() -> Any:
             try:
                 answer = function(*arguments)

@@ -93,6 +93,7 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
 
 
 def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
+    """Yields all notices that a run or study calls for now, with those of one topic bundled."""
     if state.study is not None:
         yield from _study_notices(state, state.study, since)
         return
@@ -119,6 +120,7 @@ def _bundle(group: list[Notice]) -> Notice:
 
 
 def _decisions(state: RunState, now: float) -> Iterator[Notice]:
+    """Yields a notice for each person whom an open vote or question needs, and a reminder near its deadline."""
     for proposal in state.open_proposals():
         electorate = proposal.electorate
         if proposal.state is not ProposalState.OPEN or electorate is None:
@@ -156,6 +158,7 @@ def _approval_notices(state: RunState, now: float, since: float) -> Iterator[Not
 
 
 def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice:
+    """The warning to `person` that a proposal changes which tool calls need their vote."""
     id_ = f"{proposal.id}/{person}/{APPROVALS}"
     tools = listed([change.tool for change in proposal.approval_changes], most=MOST_NAMES)
     verb = "has changed" if proposal.state is ProposalState.APPLIED else "would change"
@@ -203,6 +206,7 @@ def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
 
 
 def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:
+    """Yields a notice of a queue's problem for its owner and for each person who is an orchestrator."""
     steering = (seat.id for seat in state.seats.values() if seat.human and seat.role is Role.ORCHESTRATOR)
     for person in sorted({state.owner, *steering}):
         id_ = f"{state.run}/{subject}/{person}"
@@ -244,6 +248,7 @@ def remind_at(seat: Seat, opened: float, due: float) -> float:
 
 
 def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, now: float, due: float | None) -> Notice:
+    """The notice that asks or reminds `seat` to vote on a proposal."""
     assert proposal.electorate is not None
     opened = proposal.electorate.opened_at
     topic = ""
@@ -285,6 +290,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
 
 
 def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat) -> Notice:
+    """The notice that asks or reminds `seat` to answer a question."""
     id_ = f"{question.id}/{seat.id}/{told}/{question.number}"
     body = {
         "schema": 1, "id": id_, "type": told.value, "person": seat.id, "run": state.run, "question": question.id,
@@ -332,6 +338,7 @@ def _study_ended(state: RunState, study: StudyState) -> Notice:
 def _of_study(
     state: RunState, study: StudyState, kind: NoticeKind, summary: str, reason: str, suffix: str = ""
 ) -> Notice:
+    """A notice about a study for its owner."""
     id_ = f"{state.run}/{kind}{suffix}"
     body = {
         "schema": 1,
@@ -371,6 +378,7 @@ _TO_READ = {
 
 
 def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
+    """The title and the lines of text for a notice's JSON body."""
     person = body["person"]
     run = marked(body["run"], body.get("dry_run"))
     about = body["summary"]

@@ -71,6 +71,7 @@ class Notifier:
             self._ended.wait(self._pace)
 
     def _look(self) -> None:
+        """Sends the notices that are due and not yet delivered. Stops at the first that has to be retried."""
         found = (notice for state in self._states() for notice in notices(state, time.time(), self._since))
         wanted = {notice.id: notice for notice in found if self._wanted(notice)}
         self._told &= wanted.keys()  # the others are decided, so nobody needs these notices any more
@@ -108,6 +109,7 @@ class Notifier:
         return True
 
     def _missed(self, notice: Notice, tries: int, error: NotDelivered) -> bool:
+        """Schedules another try of an undelivered notice and returns False, or drops it and returns True."""
         if not self.trouble:  # once, and not for every try
             _log.warning("%s is not accepting notices, retrying: %s", self._name, error)
         self.trouble = str(error)

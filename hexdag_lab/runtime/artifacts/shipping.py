@@ -76,6 +76,7 @@ class Shipping:
         return self._specs([spec])[0]
 
     def _specs(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
+        """Prepares nodes for workers, packing equal code only once."""
         checked = set[str]()
         first_of: dict[Content, NodeSpec] = {}
         shipped = []
@@ -97,6 +98,10 @@ class Shipping:
         return spec
 
     def _spec(self, spec: NodeSpec, checked: set[str]) -> NodeSpec:
+        """Returns `spec` with its code stored as a blob.
+
+        Reuses an earlier blob of the same code if that is still valid.
+        """
         if spec.fn is None:
             if not spec.blob:
                 return spec.shipped(self._put(pack(spec)))

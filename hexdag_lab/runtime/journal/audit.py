@@ -284,6 +284,7 @@ class _Audit:
         return links
 
     def _link(self, before: Link, link: Link, by_seq: dict[int, bytes]) -> None:
+        """Checks that one link of the hash chain follows `before`, and that its rows are all there and unchanged."""
         if link.after != before.seq:
             text = (
                 f"the chain jumps from row {before.seq} to row {link.after + 1}: a part of it was removed or replaced"
@@ -391,6 +392,7 @@ class _Audit:
         return None
 
     def _look(self, event: ev.AnyEvent) -> None:
+        """Passes an event to the check for its kind, if the audit has one."""
         match event:
             case ev.RunStarted():
                 self._seats(event.seq, event.seats)
@@ -438,6 +440,7 @@ class _Audit:
             self._proposal(seq, p)
 
     def _proposal(self, seq: int, p: Proposal) -> None:
+        """Verifies a proposal's signature and that its change is the signed one, and adds it to the report."""
         sent = p.sent or p.changeset
         base = next((v.digest for v in self.state.versions if v.number == p.base), sent.base)
         sent = replace(sent, base=base)
@@ -530,6 +533,7 @@ class _Audit:
         self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", f"renews {p.renews}" if same else "BAD", None))
 
     def _ballot(self, event: ev.BallotCast, prefix: str = "") -> None:
+        """Verifies a ballot's signature, or the default behind it, and adds it to the report."""
         b: Ballot = event.ballot
         dict(json.loads(b.arguments or "{}"))  # damaged ones are a finding of this row, and not an error later
         if b.choice is Choice.ABSENT and b.via == "lab":
@@ -545,6 +549,7 @@ class _Audit:
         self.votes.append(_vote(event.proposal, b.voter, prefix + said, b.at, b.via, proof, b.proof))
 
     def _answer(self, event: ev.QuestionAnswered) -> None:
+        """Verifies an answer's signature, or that its default was due, and adds it to the report."""
         question = self.state.questions[event.question]
         if event.via == BY_DEFAULT and event.proof is None:
             in_time = question.due is None or event.at < question.due

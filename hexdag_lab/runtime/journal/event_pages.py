@@ -53,6 +53,7 @@ class EventPages:
         return len(self._events)
 
     def extend(self, events: Iterable[AnyEvent]) -> None:
+        """Appends events, and moves a page of older ones to the file when enough have piled up."""
         for position, event in enumerate(events, len(self._events)):
             self._events.append(event)
             if isinstance(event, (ev.CasesAdded, ev.CasesLeased, ev.PollStarted)):
@@ -80,6 +81,7 @@ class EventPages:
         return isinstance(event, (ROUTINE, _OF_QUEUES))
 
     def _move_out(self, positions: range) -> None:
+        """Compresses the movable events at `positions` into the file, and keeps only their place in memory."""
         events = {at: self._events[at] for at in positions if self._may_move(self._events[at])}
         if not events:
             return

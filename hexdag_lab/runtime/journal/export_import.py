@@ -218,6 +218,7 @@ def checked_parts(archive: zipfile.ZipFile, what: str) -> tuple[dict[str, Any], 
 
 
 def _checked(archive: zipfile.ZipFile) -> Package:
+    """Reads an exported run, and checks its digests and that its studies belong to it."""
     manifest, parts, digest = checked_parts(archive, _WHAT)
     rows, links = _rows(parts["journal"]), _rows(parts["chain"])
     studies = tuple(
@@ -235,6 +236,7 @@ def _rows(part: bytes) -> list[bytes]:
 
 
 def _part(archive: zipfile.ZipFile, name: str, wanted: str) -> bytes:
+    """Reads one file of the archive. Raises if it is missing, or if its SHA-256 is not `wanted`."""
     try:
         data = archive.read(name)
     except KeyError:

@@ -107,6 +107,7 @@ class Journal:
         return None
 
     async def _read(self, run: str, after: int, chained: bool) -> list[Row]:
+        """A run's rows after `after`, from its archive and the store: of the hash chain if `chained`, else events."""
         stream = store_schema.chain(run) if chained else store_schema.journal(run)
         seen: Stored | None = None
         while True:
@@ -122,6 +123,7 @@ class Journal:
             seen = stored  # the missing rows may have been archived meanwhile, so read the archive again
 
     async def _segment(self, segment: Segment) -> tuple[list[Row], list[Row]]:
+        """The journal rows and the chain rows of an archived segment, through a cache of recent segments."""
         if segment.blob not in self._cached:
             if self._blobs is None:
                 text = f"rows {segment.after + 1} to {segment.seq} are in blob {segment.blob}; say where the blobs are"

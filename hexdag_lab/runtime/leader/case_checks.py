@@ -65,6 +65,7 @@ class _CaseChecker:
         self._retry_at = 0.0
 
     async def follow(self, run: str, states: LiveStates) -> None:
+        """Runs the test on the queue's cases in batches and records the results, until it is cancelled."""
         while True:
             state = states().get(run)
             columns = () if state is None or state.queue is None else state.queue.tests
@@ -109,6 +110,7 @@ class _CaseChecker:
         return tuple(checks)
 
     def _check(self, state: RunState, key: str, context: GradingContext) -> CaseCheck:
+        """Runs the test function on one case, or returns why that case cannot be tested."""
         try:
             case = whole_case(state, key, context.read)
         except HexdagError as error:

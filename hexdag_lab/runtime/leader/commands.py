@@ -85,6 +85,7 @@ class Consumer:
         self._hear(command, row.seq)
 
     def _hear(self, command: store_schema.Command, seq: int) -> None:
+        """Passes a command from the store to the controller, or leaves it for later if its run is not loaded here."""
         self.heard, self.heard_at = seq, time.monotonic()
         if isinstance(command.message, ms.StartRun):
             self._starting.add(command.run)  # later commands for that run are decided later

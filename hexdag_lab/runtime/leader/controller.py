@@ -171,6 +171,7 @@ class Controller:
             self.fail(error)
 
     async def _stay_awake(self) -> None:
+        """Keeps the machine awake while a study runs, and wakes the controller if it has slept anyway."""
         lock = WakeLock()
         try:
             while True:
@@ -237,6 +238,7 @@ class Controller:
             settle(reply, self.broken)
 
     async def _step_down(self) -> None:
+        """Shuts the controller down: stops its tasks, agents and pool, and gives up its leases."""
         await cancelled(self._tasks)
         await self._effects.queues.stop()
         self.desk.close()
@@ -364,6 +366,7 @@ class Controller:
     # -- the loop
 
     async def _steps(self) -> None:
+        """The main loop: handles batches of messages until the controller closes or fails."""
         while not self._closing:
             items = await self._next_items()
             if not items:
@@ -379,6 +382,7 @@ class Controller:
         return None
 
     async def _next_items(self) -> list[InboxItem]:
+        """Waits for the next batch: postponed messages, new ones from the inbox, and ticks that are due."""
         postponed, self._postponed = self._postponed, []
         if postponed:
             await asyncio.sleep(ROOM_INTERVAL)
@@ -465,6 +469,10 @@ class Controller:
         ]
 
     def _decided(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
+        """Decides `items` and the messages that they cause, without committing.
+
+        With `error`, fails them all with it.
+        """
         batch = Batch(self._runs.states, self._timers.least, self._shipping.seal)
         for item in items:
             if (failed := error or self._try_to_decide(batch, item)) is not None:
@@ -498,6 +506,9 @@ class Controller:
         return None
 
     def _decide(self, batch: Batch, item: InboxItem) -> None:
+        """Routes one item of the inbox: to the log, to a background task, or through its checks into
+        the state machine.
+        """
         message = item.message
         match message:
             case Note() | Notes():
@@ -546,6 +557,7 @@ class Controller:
             batch.apply(item.run, self._runs.offered, None)
 
     async def _commit(self, batch: Batch) -> None:
+        """Writes a batch's events, replies and notices to the store in one fenced commit."""
         try:
             puts, append = batch.writes(self._lead.owner, self._runs.links, self._shipping.key)
             for key in (*puts, *append):

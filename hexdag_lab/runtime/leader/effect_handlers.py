@@ -92,6 +92,7 @@ class EffectHandlers:
         self.queues.add(run, partial(self._end, run, RunState()))
 
     async def _perform(self, run: str, effect: ef.Effect) -> None:
+        """Carries out one effect, mostly by calling the pool. An error is logged, not raised."""
         try:
             match effect:
                 case ef.Publish():
@@ -177,6 +178,7 @@ class EffectHandlers:
             self._put(task.run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
+        """Hands tasks to the pool, with the settings of their runs. If that fails, reports them as lost."""
         fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]
         try:
             await self._surroundings.update(run)
@@ -197,6 +199,7 @@ class EffectHandlers:
             return None
 
     async def _with_code(self, task: Task) -> Task:
+        """Checks a task and loads its code, and that of its stages, so that the pool can send it."""
         self._shipping.check(task)
         if not self._shipping.at_hand(task.code):
             await asyncio.to_thread(self._shipping.code, task.code)

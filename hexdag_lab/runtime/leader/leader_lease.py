@@ -138,6 +138,7 @@ class LeaderLease:
         append: Mapping[str, Sequence[bytes]],
         guards: Mapping[str, int],
     ) -> bool:
+        """Tries one fenced commit, and returns whether it is stored. `mark` identifies it if its answer gets lost."""
         lease, guarded = self.lease, {store_schema.LED: self._rev, **guards}
         answer = await self._store.commit(guarded, {**puts, store_schema.LED: mark}, append, lease)
         if isinstance(answer, CommitRefused):

@@ -80,6 +80,7 @@ class Locks:
         self._tasks.clear()
 
     async def _leave(self, key: ClaimKey, task: asyncio.Task[None]) -> None:
+        """Cancels the task that takes or renews a lease, releases that lease, and wakes whoever waits for one."""
         await cancelled([task])
         section = self._held.pop(key, None)
         if section is not None:
@@ -111,6 +112,7 @@ class Locks:
                 await asyncio.sleep(POLL_INTERVAL)
 
     async def _take(self, key: ClaimKey, claim: Claim) -> None:
+        """Waits until the lease for `claim` is ours, and meanwhile tells the run who holds it."""
         run, node, seq = key
         name, owner, told = store_schema.section(claim.name), f"{self._owner}:{run}/{node}", ""
         while True:

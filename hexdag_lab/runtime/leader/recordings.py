@@ -42,6 +42,7 @@ def with_recordings(task: Task, state: RunState, shipping: Shipping) -> Task:
 
 
 def _recording_of(state: RunState, case: PastCase, dag: Dag, shipping: Shipping) -> CaseRecording:
+    """Collects what a worker needs to rerun a past case in a test: its steps, questions, rating and test functions."""
     queue = queue_of(state)
     past = whole_case(state, case.key, shipping.read)
     _check_values(past, shipping)

@@ -75,6 +75,10 @@ class _Decision:
         self._batch = Batch(self._loaded, sign=shipping.seal)
 
     async def make(self, lead: LeaderLease, run: str, by: str) -> bool:
+        """Decides a run's saved commands and commits them.
+
+        Returns False, without a commit, if that leaves work to do.
+        """
         batch = self._batch
         if await self._store.get(store_schema.summary(run)) is None:
             return False
@@ -115,6 +119,7 @@ class _Decision:
         await lead.commit(*batch.writes(last_leader, links, self._shipping.key))
 
     async def _decide(self, item: InboxItem) -> None:
+        """Applies one saved command to the batch, after loading its run if need be."""
         if item.run not in self._loaded:
             self._loaded[item.run], _ = await self._journal.state(item.run)
             await asyncio.to_thread(

@@ -53,6 +53,7 @@ class StoreRetry:
             self._looking = asyncio.create_task(self._look())
 
     async def _look(self) -> None:
+        """Polls the store until it answers again."""
         found = False
         while not found:
             await asyncio.sleep(POLL_INTERVAL)

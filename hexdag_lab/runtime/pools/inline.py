@@ -117,6 +117,7 @@ class InlinePool:
         self._published[run, version] = change
 
     def surround(self, run: str, surroundings: Surroundings) -> None:
+        """Stores the process settings that a run expects, and warns where those of this process differ."""
         self._surroundings[run] = surroundings
         if is_version_key(run):
             return
@@ -130,6 +131,7 @@ class InlinePool:
             self._put(run, notice)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
+        """Queues each task for a thread, at once or when its upstream attempts have ended."""
         for task in tasks:
             if task.is_shard and task.avoids:
                 self._put(task.run, Unbegun(time.time(), task.node, task.fence, "this pool has one worker"))
@@ -240,6 +242,7 @@ class InlinePool:
         raise Refused(text, rule="inline-pool", fix='use hx.Lab(pool="dask")')
 
     def _run(self, held: _InlineAttempt) -> None:
+        """Waits for a slot, runs the attempt in it, and frees the slot."""
         task = held.task
         is_async = task.confined is None and is_async_code(held.code)
         lend = partial(self._nodes.replace, threading.current_thread())
@@ -263,6 +266,7 @@ class InlinePool:
             self._slots.free(seat)
 
     def _run_seated(self, held: _InlineAttempt, world: WorkerServices) -> None:
+        """Runs an attempt that has its slot, reports its end, and starts the attempts that waited for it."""
         task = held.task
         attempt = (task.run, task.node, task.fence)
         if self._held.get(attempt) is not held or not self._take(held):
@@ -300,6 +304,9 @@ class InlinePool:
     def _execute(
         self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], send: SendMessage, world: WorkerServices
     ) -> AttemptOutcome:
+        """Runs a task's code: in a sandbox if it is confined, with its version's settings if it is
+        pinned, or directly.
+        """
         task = held.task
         key = key_for(task, self._surroundings)
         if task.confined is None and key != task.run:
@@ -371,6 +378,7 @@ class _Threads:
         self._there.put(False)
 
     def _main(self) -> None:
+        """The loop of one thread: runs queued work by priority, until the pool ends or the thread is replaced."""
         while self._there.get() and not self._ended:
             _, number, work = heappop(self._work)
             try:

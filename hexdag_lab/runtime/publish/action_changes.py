@@ -77,6 +77,7 @@ class ActionChanges:
         return [self._compare(old, new)._replace(is_new=old.position is None) for old, new in self._pairs]
 
     def _compare(self, old: ItemActions, new: ItemActions) -> ComparedItem:
+        """Compares the actions of one item on both sides, or says why they cannot be compared."""
         for item, side in ((new, self.after), (old, self.before)):
             if item.why_unknown and not item.is_partly_known:
                 return ComparedItem(new.position, new.key, why_not_compared=f"{item.why_unknown} in {side.name}")
@@ -117,6 +118,7 @@ class ActionChanges:
 
     @property
     def details(self) -> list[str]:
+        """Lines that count the changes by tool and kind, the merely reworded items, and the votes needed."""
         kinds = Counter(f"{change.tool} {change.change}" for _, change in self.rows if change.change != "text")
         details = [f"{kind}: {count:,}" for kind, count in kinds.most_common()]
         if self.is_map and (reworded := sum(item.differs_only_in_text for item in self.items)):
@@ -175,6 +177,7 @@ class ActionChanges:
 
 
 def _count_items(items: list[ComparedItem]) -> str:
+    """Sums up compared items, as in "2 of 10 act differently, 1 new item"."""
     shared = [item for item in items if not item.is_new and item.position is not None]
     parts = []
     if shared or not items:

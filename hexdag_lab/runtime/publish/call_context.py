@@ -70,6 +70,7 @@ def actions_in(case: Case, stage: str) -> list[RecordedStep]:
 
 
 def _messages_of(view: RunView, entries: list[CallEntry]) -> list[ChatMessage]:
+    """Merges model calls into one list of chat messages, without the history that each request repeats."""
     conversation: list[ChatMessage] = []
     previous: list[ChatMessage] = []
     answer = ""

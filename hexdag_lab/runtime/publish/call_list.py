@@ -81,6 +81,7 @@ class ModelCall:
 
     @cached_property
     def _text(self) -> _ShownText:
+        """Reads the call's stored request and answer, or says why they cannot be shown."""
         stored = self._entry.receipt.text
         why = self._why_hidden(self._entry) or ("its text was not stored" if stored is None else "")
         if why or stored is None:

@@ -365,6 +365,7 @@ class CaseList(Mapping[str, Case]):
         return CasePage([self[key] for key in islice(keys, start, start + size)], total)
 
     def _newest_keys(self, only: str) -> Iterable[str]:
+        """The keys of the cases that match the filter `only`, newest first; all keys if it is empty."""
         queue = self._queue
         if only in ("running", "asking", "listening", "failed"):  # these are never archived, and may be very old
             rows = [row for row in queue.cases.values() if row.state == only]

@@ -103,6 +103,7 @@ class FollowedRuns:
             feed.end(deletion.refusal())
 
     async def _forget_often(self) -> None:
+        """Periodically drops the runs that nobody uses any more, and returns their memory to the system."""
         idle = set[str]()
         while True:
             await asyncio.sleep(REMEMBERED / 4)
@@ -175,6 +176,7 @@ class FollowedRuns:
     # -- one run
 
     async def _follow(self, run: str, feed: Feed) -> None:
+        """Keeps `feed` up to date with a run. Retries while the store is unavailable; any other error ends the feed."""
         pause, active = LOG_EVERY, asyncio.Event()
         while True:
             listening, seen = asyncio.create_task(self._read_log(run, feed, active)), feed.state
@@ -193,6 +195,7 @@ class FollowedRuns:
             await asyncio.sleep(pause)
 
     async def _read_and_watch(self, run: str, feed: Feed, active: asyncio.Event) -> None:
+        """Loads a run's state into `feed`, then publishes each new row of its journal."""
         state, past = feed.state, feed.events
         if not await self._journal.has(run, past):  # else it resumes from where the store went away
             try:

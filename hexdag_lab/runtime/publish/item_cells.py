@@ -82,6 +82,7 @@ def shown_text(
 
 
 def _plain(value: Any) -> Any:
+    """Converts any value to nested dicts, lists and scalars, falling back on its `str`."""
     if type(value) in _SCALARS:
         return value
     if isinstance(value, type):

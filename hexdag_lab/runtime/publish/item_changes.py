@@ -129,6 +129,7 @@ class ItemChanges:
         return [key for position, key in enumerate(self._before.keys) if position not in kept]
 
     def to_pandas(self) -> Any:
+        """A DataFrame of the changed items, with the columns item, before and after."""
         changed = self.changed
         items = self._after.items() if changed else []
         columns = {
@@ -215,6 +216,7 @@ def is_same(one: Any, two: Any) -> bool:
 
 
 def _is_equal(one: Any, two: Any) -> bool:
+    """Compares two results by content, also tables, arrays and objects without `__eq__`. NaN equals NaN."""
     old, new = fields_of(one), fields_of(two)
     is_same_class = type(one).__name__ == type(two).__name__
     if old is not None and new is not None:

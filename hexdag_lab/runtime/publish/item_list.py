@@ -234,6 +234,7 @@ class ItemReader:
         return place.item if is_position and place.item not in self.rows else None
 
     def _take(self, batch: ValueRef, read: ReadBatch) -> None:
+        """Merges one reported batch of item rows into `rows` and its indexes."""
         if batch.codec not in ("json", "json+zlib") or batch.where == "pool":  # a pickle would run code
             return
         for row, ids in _rows_in(read(batch)):

@@ -147,6 +147,7 @@ class MapValues:
 
     @cached_property
     def _source(self) -> ItemSource | None:
+        """The items that the map went over; None if they cannot be read, with the reason in `_why_no_items`."""
         if not self.rows:
             return ItemSource([])
         try:
@@ -261,6 +262,7 @@ class MapValues:
         return {self.keys[position]: result for position, result in self.results_by_position.items()}
 
     def to_pandas(self, listed: ItemList) -> Any:
+        """A DataFrame with a row for each item: its state, value, result, error, calls, actions, cost and seconds."""
         self._point_to_earlier_results()
         positions = range(len(self.rows))
         items = self.items()

@@ -93,6 +93,7 @@ class Log:
                 left_out = 0
 
     def _take(self, line: Line) -> None:
+        """Adds a line to its node's log, and drops the oldest line if the node or the run has too many."""
         self.seq = max(self.seq, line.seq)
         if line.stream.startswith(ANSWER):
             self._take_answer(line)

@@ -25,6 +25,7 @@ def planned_actions(view: RunView) -> list[RecordedStep]:
 
 
 def _steps_of(view: RunView, reader: StepReader, node: str) -> Iterator[RecordedStep]:
+    """Yields the recorded steps behind a node's present result, or those so far if it has none."""
     rec = view.state.nodes[node]
     if rec.state is not NodeState.SUCCEEDED:
         if rec.is_under_way or rec.declined or rec.state in (NodeState.FAILED, NodeState.SUSPENDED):

@@ -131,6 +131,7 @@ class VersionScores:
         return {number: score for number, score in found.items() if score is not None}
 
     def _score(self, view: RunView, number: int) -> VersionScore | None:
+        """The objective's value in version `number`; None without an objective. It is cached once it is final."""
         state = view.state
         if number in self._fixed and number < state.version:
             return self._fixed[number]

@@ -68,6 +68,7 @@ def _first_other_call(state: RunState, scope: ScopeRecord) -> tuple[CallEntry, C
 
 
 def _difference(old: ModelCall, new: ModelCall) -> str:
+    """Tells where the requests of two model calls first differ."""
     if why := old.why_no_text or new.why_no_text:
         return f"The difference is not shown: {why}"
     texts = ["\n".join(message["content"] for message in call.messages or ()) for call in (old, new)]

@@ -357,6 +357,7 @@ def nodes_compared(view: RunView, one: str, two: str) -> Comparison:
 
 
 def _compared(old: RunView, new: RunView, pairs: list[tuple[str, str]], names: tuple[str, str]) -> Comparison:
+    """Compares each pair of nodes in two views: their parameters, settings, metrics and previews."""
     params, settings, numbers, previews = [], [], [], {}
     for one, two in pairs:
         sides = ((old, one), (new, two))

@@ -554,6 +554,7 @@ class RunView:
         return self._node(name, why_outdated(self.state, name, self.behind))
 
     def _node(self, name: str, outdated: str) -> NodeView:
+        """Builds the `NodeView` of one node. For a queue's stage, its state and items come from the cases."""
         rec = self._record(name)
         entry = self.state.dag.entries.get(name)
         made = rec.state is NodeState.SUCCEEDED and not rec.set_by
@@ -613,6 +614,7 @@ class RunView:
         return self.calls.where(lambda entry: entry.source.node == name)
 
     def _why_no_text(self, entry: CallEntry) -> str:
+        """Why the viewer may not read the text of a model call; empty if they may."""
         seat = self.state.seats.get(self._viewer or "")
         if seat is not None and not seat.human:
             return "agents do not read the calls of a run"

@@ -60,6 +60,7 @@ def _leaves(path: str, values: Mapping[Any, Any]) -> Iterator[tuple[str, Any]]:
 
 
 def _parts(value: Any) -> Mapping[Any, Any]:
+    """The fields of a mapping, dataclass or pydantic model, by name; empty for any other value."""
     if isinstance(value, int | float | str):
         return {}
     if isinstance(value, Mapping):

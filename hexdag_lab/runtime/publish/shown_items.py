@@ -96,6 +96,7 @@ class ShownItems:
         self.update(view)
 
     def update(self, view: RunView) -> None:
+        """Reads the map's items and results again, if the parts of the state that they depend on have changed."""
         state = view.state
         rec = state.nodes[self.node]
         up = upstream_of(state, self.node)
@@ -124,6 +125,7 @@ class ShownItems:
         self._read_items(up)
 
     def _forget(self) -> None:
+        """Clears all that was read and cached, as for a new attempt."""
         self._reader = ItemReader()
         self._values: dict[ValueRef, Any] = {}
         self._source: ItemSource | None = None
@@ -179,6 +181,7 @@ class ShownItems:
         return any(row.result for row in self._list)
 
     def _read_results(self) -> None:
+        """Sets the items' results, states, errors and order: from the map's whole result, or else from its reports."""
         rec = self._rec
         self._is_public = self._is_public or self._shows_values()
         self._whole: ItemSource | None = None
@@ -204,6 +207,7 @@ class ShownItems:
         self.results = list(map(self._result_of, rows))
 
     def _read_outcomes(self) -> None:
+        """Reads the new batches of item outcomes. If that fails, drops them all and notes why."""
         saved = self._rec.items.saved
         try:
             if sum(batch.size for batch in saved) > MAX_BYTES:
@@ -226,6 +230,7 @@ class ShownItems:
         return row.result or ABSENT
 
     def _read_items(self, up: str | None) -> None:
+        """Sets `items` to the values that the map goes over, or notes why they are not shown."""
         self.items = [ABSENT] * len(self)
         if not self._is_public or not self.items:
             return
@@ -291,6 +296,7 @@ class ShownItems:
         return [self._figures.get(position) or self._count_steps(position) for position in positions]
 
     def _count_steps(self, position: int) -> ItemFigures:
+        """Counts the model calls, cost, actions and other tool calls of one item. Caches that once it has ended."""
         if self._steps is None:
             self._steps = StepReader(self._view.state, self._read_own, lambda _: "only its figures are read")
         steps = list(self._steps.of_pass(self._steps.passes(self.node).entries(self.key(position))))
@@ -348,6 +354,9 @@ class ShownItems:
         return {position: old for position, old in self._old.items() if self.states[position] in states}
 
     def _read_old(self, found: dict[int, OldOutcome]) -> None:
+        """Fills `found` with the items' outcomes in earlier versions, as far back as one in which the
+        map has a result.
+        """
         for number in self.earlier_versions:
             changes = self.changes_since(number)
             changes.check_size()
@@ -374,6 +383,7 @@ class ShownItems:
         return self._actions[number]
 
     def changes_since(self, number: int) -> ItemChanges:
+        """Compares the map's results with those of version `number`, and caches the comparison."""
         state = self._view.state
         if number not in self._earlier:
             then = state_in(state, version_at_end(state, number, self.node))

@@ -94,6 +94,7 @@ class StepReader:
                 yield from self._unmarked(entry, step, steps[index + 1 :])
 
     def _step(self, entry: PassEntry) -> RecordedStep:
+        """Converts any entry of a pass to a `RecordedStep`: a model call, a question, a message or a tool call."""
         if isinstance(entry, CallEntry):
             return _model_step(self._known(self._calls.call_of(entry)))
         if isinstance(entry, Question):
@@ -141,6 +142,7 @@ class StepReader:
         return self._why_hidden(call) or ("" if self._state.ledger.models.text else NO_TEXT)
 
     def _tool(self, entry: StepEntry) -> RecordedStep:
+        """The `RecordedStep` of a tool call, without its arguments and result if the reader may not see them."""
         intent, outcome = entry.intent, entry.outcome
         why = self._why_no_text(entry.node, entry.version, is_private=intent.is_private)
         why = why or ("" if entry.arguments else "its text was not stored")
@@ -186,6 +188,7 @@ class StepReader:
         return replace(step, began=began, ended=ended, waited=entry.at - began)
 
     def _with_result(self, step: RecordedStep, outcome: StepOutcome) -> RecordedStep:
+        """Returns `step` with its stored result or a preview of it, or with the reason why it has none."""
         kept = outcome.value
         if kept is None:
             return replace(step, why_no_text=f"its result was not stored: {outcome.error}".removesuffix(": "))
@@ -197,6 +200,7 @@ class StepReader:
             return replace(step, why_no_text=f"its result cannot be read: {error}")
 
     def _inside(self, entry: StepEntry) -> Iterator[RecordedStep]:
+        """Yields the steps that ran inside a tool call, one level deeper."""
         record = self._state.steps
         scope = record.scope(entry.node, f"{entry.intent.place.scope}/{entry.call or entry.key}")
         origin = record.entries.get(entry.origin, entry)
@@ -217,6 +221,7 @@ class StepReader:
         return announced | {(entry.node, entry.intent.name) for entry in record.entries.values()}
 
     def _unmarked(self, entry: CallEntry, step: RecordedStep, later: Sequence[RecordedStep]) -> Iterator[RecordedStep]:
+        """Yields steps for the tools without `@hx.tool` that a model asked for, with results from its later prompts."""
         call = step.call
         assert call is not None
         asked = call.tool_calls or [{"name": name, "arguments": {}} for name in entry.receipt.tools]
@@ -257,6 +262,7 @@ def _results_of(call: ModelCall, later: Sequence[RecordedStep]) -> list[str]:
 
 
 def _model_step(call: ModelCall) -> RecordedStep:
+    """The `RecordedStep` of a model call."""
     return RecordedStep(
         node=call.node or "",
         item=call.item,
@@ -278,6 +284,7 @@ def _model_step(call: ModelCall) -> RecordedStep:
 
 
 def _question_step(question: Question, why_no_text: str) -> RecordedStep:
+    """The `RecordedStep` of a question, without its text and answer if `why_no_text` is set."""
     ask = question.ask
     waited = (question.answered_at or question.at) - question.at
     step = RecordedStep(

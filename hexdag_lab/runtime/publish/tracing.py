@@ -91,6 +91,7 @@ class TracedSpans:
             self._take(event)
 
     def _take(self, event: ev.AnyEvent) -> None:
+        """Starts or ends the spans that the next event calls for. An event out of sequence is ignored."""
         if event.seq != self._seq + 1:
             return
         self._seq = event.seq
@@ -129,6 +130,7 @@ class TracedSpans:
         self._nodes[event.node] = self._begun(f"node {event.node}", event.at, self._run_span, about)
 
     def _about_nodes(self, event: ev.AnyEvent) -> None:
+        """Ends the spans of the attempts that `event` ends, or marks a safe point in one."""
         match event:
             case ev.NodeSucceeded():
                 kept = {"state": "SUCCEEDED", "bytes": event.result.size, "kept": event.result.where}
@@ -206,6 +208,7 @@ class TracedSpans:
         return self._tracer.start_span(name, context, attributes=_attributes(about), start_time=_nanoseconds(at))
 
     def _end(self, span: Any, at: float, **about: Any) -> None:
+        """Ends `span`, if there is one, with the attributes `about`. Flushes now and then, unless that proves slow."""
         if span is not None:
             span.set_attributes(_attributes(about))
             span.end(_nanoseconds(at))

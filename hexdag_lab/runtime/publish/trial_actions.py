@@ -58,6 +58,7 @@ class _TrialActions(VersionActions):
 
     @cached_property
     def items(self) -> dict[Hashable, ItemActions]:
+        """The actions that each item has asked for in the trial. A node that is no map has the one key None."""
         rec = self._state.nodes[self.node]
         if not self.is_map and (stopped := self._until_stopped("")) and rec.state is not NodeState.SUCCEEDED:
             return {None: stopped}

@@ -105,6 +105,7 @@ class VersionActions:
         return {None: self._actions_in("", self._fences_of(self._original(rec)))}
 
     def _why_unknown(self, rec: NodeRecord) -> str:
+        """Why the actions behind a node's outcome cannot be listed; empty if they can."""
         if rec.set_by:
             return f"its result was set by {rec.set_by}"
         if self.is_map and rec.items.total is not None:
@@ -120,6 +121,7 @@ class VersionActions:
         return ""
 
     def _items_of_map(self, rec: NodeRecord) -> dict[Hashable, ItemActions]:
+        """The actions of each item of a map, by the item's identity."""
         values = MapValues(self._state, self.node, reader_of(self._view))
         fences = self._fences_by_item(rec, values.ids)
         items = {}
@@ -148,6 +150,7 @@ class VersionActions:
         return range(earlier + 1, rec.fence + 1)
 
     def _fences_by_item(self, rec: NodeRecord, ids: dict[int, ItemIds]) -> dict[int, range]:
+        """For each item's position, the fences of the attempts that have produced its outcome."""
         if not rec.items.saved:
             return {}
         by_batch = {}
@@ -172,6 +175,7 @@ class VersionActions:
         return by_scope
 
     def _actions_in(self, scope: str, fences: range) -> ItemActions:
+        """The actions of the last pass of `scope` among the attempts with these `fences`."""
         steps = [step for step in self._steps_by_scope.get(scope, ()) if step.pass_id[0] in fences]
         # A pass that continues from a checkpoint adds to the one before. Any other replaces it.
         start = max((step.pass_id for step in steps if not step.intent.place.is_resumed), default=(0, 0, 0))

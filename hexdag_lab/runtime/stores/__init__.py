@@ -100,6 +100,7 @@ def where(url: str) -> str:
 
 
 def _behind_a_server(url: str, extra: str, name: str) -> Store:
+    """Creates the store class `name` from the optional module `extra`, or says which package to install."""
     try:
         module = import_module(f".{extra}", __name__)
     except ModuleNotFoundError as error:

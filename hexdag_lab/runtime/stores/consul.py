@@ -100,6 +100,7 @@ class ConsulStore(ServerStore):
             await members.close()
 
     async def _ask(self, method: str, path: str, body: Any = None, fine: Sequence[int] = (200,)) -> Response:
+        """Sends a request to Consul, and raises the fitting error unless its status is in `fine`."""
         if self._members is None:
             raise self._closed()
         response = await self._members.ask(method, path, body)
@@ -177,6 +178,7 @@ class ConsulStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
+        """Commits in one Consul transaction, and retries if another process has appended to a stream first."""
         ops = []
         if fence is not None:
             gone = CommitRefused("fence", fence.name)
@@ -244,6 +246,7 @@ class ConsulStore(ServerStore):
         return ops
 
     async def _read(self, stream: str, after: int, limit: int) -> list[Row]:
+        """Up to `limit` rows of a stream after the row `after`, read folder by folder."""
         name, last, _ = await self._head(stream)
         rows: list[Row] = []
         for number in range((after + 1) // FOLDER, last // FOLDER + 1):
@@ -273,6 +276,7 @@ class ConsulStore(ServerStore):
         self._heads.pop(stream, None)
 
     async def _wait_for_rows(self, stream: str, after: int) -> None:
+        """Waits, with a blocking query, until the stream may have rows after `after`, or until that times out."""
         known = self._heads.get(stream)
         key = self._head_key(plain(stream) if known is None else known.name)
         if not WATCHABLE.fullmatch(key):
@@ -302,6 +306,7 @@ class ConsulStore(ServerStore):
         return held.handle if held is not None and held.token == lease.token else ""
 
     async def _take(self, name: str, owner: str, ttl: float, held: ServerLease | None) -> int | None:
+        """Locks the lease's key with a new session. Returns the fencing token, or None if someone else holds it."""
         session, key = await self._new_session(owner, ttl), self._lease(name)
         lock = _put("lock", key, owner.encode(), HEAD, Session=session)
         before = [] if held is None else [_put("unlock", key, b"", HEAD, Session=held.handle)]
@@ -315,6 +320,7 @@ class ConsulStore(ServerStore):
         return token
 
     async def _new_session(self, owner: str, ttl: float) -> str:
+        """Creates a Consul session and returns its id. If Consul refuses `ttl`, uses `SHORTEST` instead."""
         said: dict[str, Any] = {"Name": owner, "TTL": f"{ttl:g}s", "Behavior": "release", "LockDelay": "0s"}
         said |= {"Checks": [], "NodeChecks": []}  # only its time to live ends it
         response = await self._ask("PUT", "/v1/session/create", said, fine=(200, 400, 500))

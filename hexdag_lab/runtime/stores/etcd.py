@@ -77,6 +77,7 @@ class EtcdStore(ServerStore):
         self._heads: dict[str, tuple[int, int]] = {}  # stream -> last known seq, and its revision
 
     async def _connect(self) -> None:
+        """Checks etcd's version, logs in, and finds out whether the cluster can fail over."""
         self._members = self._members or Members(self._address.hosts, self._address.scheme == "etcds")
         version = self._json(await self._members.ask("GET", "/version")).get("etcdserver", "?")
         if version in UNSAFE:
@@ -136,6 +137,7 @@ class EtcdStore(ServerStore):
             raise self._unavailable(f"answers {response.status} without JSON", advice) from None
 
     def _refused(self, answer: Mapping[str, Any]) -> NoReturn:
+        """Raises the exception that fits an error answer of etcd. `Unclear` means that a retry may help."""
         code, message = int(answer.get("code", 2)), str(answer.get("message") or answer.get("error"))
         if self._address.user and any(part in message for part in RENEW):
             raise Expired(message)
@@ -184,6 +186,7 @@ class EtcdStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
+        """Commits in one etcd transaction, and retries if another process has appended to a stream first."""
         expected = [] if fence is None else [(self._lease(fence.name), fence.token, CommitRefused("fence", fence.name))]
         expected += [(self._kv(key), rev, CommitRefused("guard", key)) for key, rev in guards.items()]
         writes = [
@@ -260,6 +263,7 @@ class EtcdStore(ServerStore):
         self._heads.pop(stream, None)
 
     async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row], None]:
+        """Yields the stored rows after `after`, then new ones from an etcd watch, until that is idle or breaks."""
         rows, revision = await self._rows_at(stream, after, BATCH)
         yield rows
         if len(rows) == BATCH or self._members is None:

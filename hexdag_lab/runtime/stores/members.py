@@ -77,6 +77,7 @@ class Members:
     async def _sent(
         self, method: str, path: str, body: Any, headers: Mapping[str, str], timeout: aiohttp.ClientTimeout
     ) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Sends a request to the current server and yields its response. A network error switches to the next."""
         host = self._hosts[0]
         url = f"{self._scheme}://{host}{path}"
         try:

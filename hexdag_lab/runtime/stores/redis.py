@@ -127,6 +127,7 @@ class RedisStore(ServerStore):
         return self._client
 
     async def _connect(self) -> None:
+        """Connects to Redis, refuses a server that cannot keep a lab safely, and warns if it may lose data."""
         if self._client is None:
             once = Retry(NoBackoff(), 0)  # `ServerStore` decides what to retry
             self._client = Redis.from_url(
@@ -174,6 +175,7 @@ class RedisStore(ServerStore):
             await client.aclose()
 
     async def _ask(self, call: Awaitable[Any]) -> Any:
+        """Awaits a Redis call, and translates its errors: `Unclear` if a retry may help, else an error with advice."""
         try:
             return await call
         except (AuthenticationError, AuthorizationError) as error:
@@ -212,6 +214,7 @@ class RedisStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
+        """Runs the commit as one Lua script. Returns the new revision, or the guard or fence that has refused it."""
         said: list[bytes | str | int] = [self._lab]
         said += [fence.name, fence.token] if fence is not None else ["", ""]
         said += [len(guards), *(part for guard in guards.items() for part in guard)]

@@ -200,6 +200,9 @@ class ServerStore(ABC):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
+        """Commits at most once despite retries: a random mark in this store's own key shows whether a
+        try went through.
+        """
         mark, refused, copies = secrets.token_bytes(8), None, 0
         rev, self._rev = self._rev, None  # unknown until there is an answer, even if this task is cancelled
 

@@ -108,6 +108,7 @@ class SqliteFile:
             self._db = None
 
     def _prepare(self, db: sqlite3.Connection) -> None:
+        """Checks the file's version, turns on write-ahead logging, and creates the tables if the file is new."""
         db.execute("BEGIN")  # a consistent view, because another process may be creating the file
         try:
             self._version(db)  # before any change, so that the file of another program stays untouched
@@ -181,6 +182,7 @@ class SqliteFile:
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
+        """Writes keys and appends rows in one transaction, if the guards and the fence hold. Returns the revision."""
         with self._writing() as db:
             refused = self._refusal(db, guards, fence)
             if refused is not None:

@@ -73,6 +73,7 @@ class _GlobalScope:
         return sources
 
     def _remember(self, node: ast.stmt, replaced: set[str]) -> None:
+        """Updates what each global is known to define or contain, after the statement `node` has bound `replaced`."""
         for name in replaced:
             self._definitions.pop(name, None)
             self._holds.pop(name, None)
@@ -150,6 +151,7 @@ def _changed_before_bound(body: Sequence[ast.stmt]) -> set[str]:
 
 
 def _surely_bound_by(node: ast.stmt) -> set[str]:
+    """The names that a statement is taken to bind: an `if` must bind them in both branches, a loop in its body."""
     match node:
         case ast.If(body=body, orelse=orelse):
             return _surely_bound_in(body) & _surely_bound_in(orelse)

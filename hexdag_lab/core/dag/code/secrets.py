@@ -244,6 +244,7 @@ def _assigned(target: ast.expr, value: ast.expr | None) -> Iterator[tuple[str, a
 
 
 def _named_arguments(function: str, call: ast.Call) -> Iterator[tuple[str, ast.AST | None]]:
+    """Yields the arguments of a call that may be secrets, each with the name by which to judge it."""
     match call.args:
         case [_, password] if _LOGIN.fullmatch(function):
             yield "password", password

@@ -112,6 +112,7 @@ def read_by(nodes: Iterable[ast.stmt]) -> set[str]:
 
 
 def _read_by_one(node: ast.stmt) -> set[str]:
+    """The variables that one statement reads, including those of its nested blocks."""
     match node:
         case ast.For(target=target, iter=items, body=body, orelse=orelse):
             return _names_read(items) | (read_by([*body, *orelse]) - bound_by(target))

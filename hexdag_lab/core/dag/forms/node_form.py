@@ -25,6 +25,7 @@ class NodeForm:
     defines_nodes = True
 
     def describe(self, old: Dag, new: Dag) -> Iterator[str]:
+        """Yields one-line summaries of the change from `old` to `new`, the most detailed first."""
         change = Changeset.between(old, new)
         added = sorted((name for name in change.added if not part_of(new.nodes[name])), key=new.level)
         removed = [name for name in change.removed if not part_of(old.nodes[name])]
@@ -64,6 +65,7 @@ class NodeForm:
 
 
 def _about_node(old: NodeSpec, new: NodeSpec) -> Iterator[str]:
+    """Yields summaries of how the code or the parameters of one node have changed, the most detailed first."""
     before = _texts(old)
     after = _texts(new)
     if before != after:

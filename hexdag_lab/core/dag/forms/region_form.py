@@ -31,6 +31,7 @@ class RegionForm:
             yield "change the model"
 
     def changed_texts(self, old: NodeSpec, new: NodeSpec, prompts: Prompts) -> dict[str, tuple[str, str]] | None:
+        """The old and new text of each changed region, by its displayed name; None for a node without regions."""
         if not has_regions(new):  # a proposal from outside the study may change our own nodes
             return None
         file = new.params["file"]

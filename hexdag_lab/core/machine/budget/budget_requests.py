@@ -86,6 +86,7 @@ def _round_up(cost: Fraction) -> Fraction:
 
 
 def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
+    """Opens a vote on raising the budget `limits` by the amount `lacks`."""
     state = step.state
     number = 1 + sum(p.raises is not None and p.by == ASKER for p in state.proposals.values())
     while f"{state.run}/budget-{number}" in state.proposals:

@@ -25,6 +25,7 @@ def _with_test(state: RunState, test: PastCaseTest) -> RunState:
 
 
 def _start_test(state: RunState, e: ev.CaseTestStarted) -> RunState:
+    """Starts a test of a proposal on past cases, or adds the cases to its earlier test if that is still valid."""
     tests = state.case_tests
     test = tests.of(e.proposal)
     if test is None or why_outdated(state, test):
@@ -46,6 +47,7 @@ def _is_needed(state: RunState, test: PastCaseTest) -> bool:
 
 
 def _job_changed(state: RunState, e: ev.CaseJobChanged) -> RunState:
+    """Records that a test's job was submitted, has started or has ended. A lost job counts against its cases."""
     test = state.case_tests.latest(e.test)
     if e.change == "submitted":
         fence = fence_for_test(state.fence, e.seq)
@@ -64,6 +66,7 @@ def _job_changed(state: RunState, e: ev.CaseJobChanged) -> RunState:
 
 
 def _charge_test(state: RunState, e: ev.CaseTestCharged) -> RunState:
+    """Books the costs and the new reservations of the model calls of a test's job."""
     test = state.case_tests.latest(e.test)
     assert test.job is not None
     cost = sum(e.costs.values(), FREE)

@@ -75,6 +75,7 @@ def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) 
 
 
 def _advance(step: Step, proposal: str) -> None:
+    """Submits the next job of a proposal's test, or ends the test if nothing more can run."""
     test = step.state.case_tests.latest(proposal)
     for case, side in _needed_runs(test):
         if (stored := _without_running(step.state, case, side)) is not None:
@@ -165,6 +166,7 @@ def _next_shared_node(state: RunState) -> str | None:
 
 
 def _submit(step: Step, proposal: str, then: RunState, node: str, side: CaseSide, cases: list[PastCase]) -> None:
+    """Submits a test's job to the pool: a walker for `cases`, or one shared node. `then` is the state of that side."""
     keys = tuple(case.key for case in cases)
     step.emit(ev.CaseJobChanged, test=proposal, change="submitted", task=node, side=side, keys=keys)
     test = step.state.case_tests.latest(proposal)

@@ -101,6 +101,7 @@ class Playback:
         return CallGrant("replay", answer)
 
     def _answer_for(self, intent: CallIntent) -> CallReceipt | None:
+        """The recorded model call that may answer `intent`; None if the model has to be asked."""
         if intent.place is None or not intent.digest or intent.digest != intent.step:
             return None
         stage = intent.place.stage
@@ -130,6 +131,7 @@ class Playback:
     # -- tool calls and questions
 
     def decide_step(self, intent: StepIntent, at: float) -> StepGrant:
+        """Replays a tool call or question if the recording has it; otherwise lets the dry run go on, or refuses."""
         recorded = self._recorded_for(intent)
         if self.why_not and intent.kind != "refused":
             return StepGrant("refuse", why=self.why_not)
@@ -157,6 +159,7 @@ class Playback:
         self.steps[end.id] = replace(self.steps[end.id], state=end.outcome.state, outcome=end.outcome)
 
     def _recorded_for(self, intent: StepIntent) -> StepEntry | None:
+        """The recorded step that answers `intent`, if any. Gives up the dry run on a step that cannot be simulated."""
         if intent.is_unreadable:
             self.give_up(UNREADABLE)
         if intent.kind == "receive":
@@ -202,6 +205,7 @@ class Playback:
 
 
 def _action_for(intent: StepIntent, steps: list[StepEntry]) -> StepEntry | None:
+    """The recorded action among `steps` whose outcome may stand in for the planned call `intent`, if any."""
     calls = [step for step in steps if step.intent.name == intent.name and _has_outcome(step)]
     calls.sort(key=lambda step: step.intent.digest != intent.digest)
     found = next(

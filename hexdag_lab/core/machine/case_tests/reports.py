@@ -23,6 +23,7 @@ ENDED = CallGrant("refuse", why="its test has ended")
 
 
 def on_message(step: Step, m: ms.Message, fence: int) -> None:
+    """Handles a worker's message about the test job that has this `fence`, and answers it if the worker waits."""
     test = step.state.case_tests.with_job(fence)
     if isinstance(m, ms.CallsReported) and m.report.of_earlier is not None:
         earlier.answer_request(step, m, m.report.of_earlier)
@@ -36,6 +37,7 @@ def on_message(step: Step, m: ms.Message, fence: int) -> None:
 
 
 def _follow_job(step: Step, proposal: str, job: CaseJob, m: ms.Message) -> None:
+    """Records the start, the results, the failure or the loss of a test's job."""
     what = f"the {job.side} version" if job.kind is AttemptKind.TEST_WALKER else f"the proposed {job.node}"
     match m:
         case ms.Started() if not job.worker:
@@ -101,6 +103,7 @@ def _charge_bill(step: Step, test: PastCaseTest, bill: CallReceipt) -> None:
 
 
 def _reserve(step: Step, test: PastCaseTest, intent: CallIntent) -> CallGrant:
+    """Reserves money for one model call of a test, and answers whether to send it, to wait or to give up."""
     assert test.job is not None
     if intent.id in test.job.charged:  # a late copy of its report, whose reservation nothing would release
         return CallGrant("wait")

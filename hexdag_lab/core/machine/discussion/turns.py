@@ -71,6 +71,7 @@ def may_tell(state: RunState, name: str) -> bool:
 
 
 def _why_not_told(state: RunState, m: ms.TellAgent) -> Refused | None:
+    """Why a person's message to an agent is refused; None if it may be delivered."""
     if not may_tell(state, m.by):
         text = f"only a person who may propose can tell an agent what to do, not {m.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")
@@ -124,6 +125,7 @@ def follow_up(step: Step, before: RunState) -> None:
 
 
 def _ask_for_repairs(step: Step, node: str) -> None:
+    """Gives each planning agent a turn to repair the failed `node`, up to `MAX_REPAIRS` times."""
     if not _has_failed(step.state, node):
         return
     for name in planners(step.state):
@@ -152,6 +154,7 @@ def is_revisable(proposal: Proposal) -> bool:
 
 
 def _ask_for_revision(step: Step, proposal: Proposal) -> None:
+    """Gives the author of a proposal a turn to revise it, once all votes are in and a request is unanswered."""
     state = step.state
     if proposal.by not in repliers(state.seats) or not is_revisable(proposal) or why_settled(proposal):
         return

@@ -42,6 +42,7 @@ def of_current_attempt(handle: Callable[[Step, End, NodeRecord], None]) -> Calla
 
 @of_current_attempt
 def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
+    """Handles a failed attempt: schedules a retry if one is left and may help, or else gives up on the node."""
     spec = step.state.dag.entries[m.node].spec
     step.take_back_below(m.node, f"upstream {m.node} failed")
     if spec.each is not None:  # its items have had their retries
@@ -109,6 +110,10 @@ def _give_up(step: Step, node: str, failure: Failure, seconds: float) -> None:
 
 
 def _fail(step: Step, node: str, failure: Failure, seconds: float) -> None:
+    """Fails a node for good, and blocks the nodes downstream.
+
+    With `may_fail`, skips only those that need its result.
+    """
     optional, version = step.state.dag.entries[node].spec.may_fail, step.state.version
     starved = _starved(step.state, node) if optional else ()
     step.emit(ev.NodeFailed, node=node, version=version, failure=failure, seconds=seconds)

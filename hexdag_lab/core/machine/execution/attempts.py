@@ -83,6 +83,7 @@ def _complete_waves(step: Step) -> None:
 
 
 def _submit(step: Step) -> None:
+    """Submits queued nodes until the pool's slots and its lookahead are full, or a cache lookup must answer first."""
     # Refill in larger portions: while the pool has work beyond its slots, half of the lookahead may run down first.
     if step.state.at_work > max(step.state.slots, step.state.slots + step.state.lookahead // 2 - 1):
         return
@@ -280,6 +281,7 @@ def _call_settings(state: RunState) -> CallSettings | None:
 
 
 def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> MapInstructions | None:
+    """The instructions with which a worker runs the items of a map; None for a node that is no map."""
     if spec.each is None:
         return None
     concurrency = spec.concurrency
@@ -355,6 +357,7 @@ def _complete(state: RunState) -> bool:
 
 
 def started(step: Step, m: ms.Started) -> None:
+    """Records that an attempt has begun on a worker, or that the pool has started it again on another."""
     rec = step.current(m)
     if rec is None:
         return _repeated(step, m)
@@ -403,6 +406,7 @@ def succeeded(step: Step, m: ms.Succeeded, rec: NodeRecord) -> None:
 
 
 def _accept(step: Step, node: str, **result: Any) -> None:
+    """Records a node's success, then that of the downstream nodes whose results had arrived before it."""
     accepted = [(node, result)]
     while accepted:
         name, values = accepted.pop()
@@ -417,6 +421,7 @@ def _accept(step: Step, node: str, **result: Any) -> None:
 
 
 def result_kept(step: Step, m: ms.ResultKept) -> None:
+    """Records that a result which was only in the pool is now stored, and indexes it for reuse."""
     before = step.state
     if any(m.node == name and m.fence == fence for name, fence, _ in before.unstored):
         step.emit(ev.NodeKept, node=m.node, version=before.version, result=m.result, fence=m.fence)
@@ -444,6 +449,7 @@ def preview_made(step: Step, m: ms.PreviewMade) -> None:
 
 @of_current_attempt
 def suspended(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
+    """Handles an attempt that has stopped to wait for money, an answer or a vote. Resumes it if that vote is over."""
     if m.lacks_money:  # the run is paused by now, and submits it again when it resumes
         step.take_back_below(m.node, f"upstream {m.node} waits for money")
         step.recall([m.node])

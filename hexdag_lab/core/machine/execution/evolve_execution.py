@@ -30,6 +30,7 @@ def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
 
 
 def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
+    """Records a map's progress, and charges the run for the items that may start."""
     if e.report.total is not None and (e.report.replaced or state.steps.of_node(e.node).replaced):
         state = state._replace(steps=state.steps.with_node(e.node, replaced=frozenset(e.report.replaced)))
     rec = state.nodes[e.node]
@@ -46,6 +47,7 @@ def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
 
 
 def shard_changed(state: RunState, e: ev.ShardChanged) -> RunState:
+    """Updates a map's table of shards, and with it the node's unstarted items and the worker shown for it."""
     rec = state.nodes[e.node]
     spread = (rec.spread or ShardTable(e.version, e.fence)).after_change(e.fence, e.change, e.worker, e.at)
     rec = rec._replace(spread=spread)

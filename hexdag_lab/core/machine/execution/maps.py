@@ -80,6 +80,7 @@ def is_halted(state: RunState, node: str) -> bool:
 
 
 def stop(step: Step, node: str, rec: NodeRecord) -> None:
+    """Handles a map that has stopped early: fails it if its API key is wrong, moves it if asked, or withdraws it."""
     if has_wrong_key(rec, rec.items):
         step.recall([node])
         attempt_failures.failed(step, ms.Failed(step.at, node, rec.fence, 0.0, failure_of_wrong_key(rec.items)))

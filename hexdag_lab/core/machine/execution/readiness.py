@@ -58,6 +58,7 @@ def recounted(state: RunState, names: Iterable[str]) -> RunState:
 
 
 def _counted(dag: Dag, nodes: Mapping[str, NodeRecord], name: str, rec: NodeRecord) -> NodeRecord:
+    """Returns `rec` with its upstreams counted anew, and the state that follows: ready, waiting, blocked or skipped."""
     entry = dag.entries[name]
     if entry.spec.always:  # `cleanup` looks up the nodes that it waits for
         idle = rec.state in _DERIVED and not rec.declined

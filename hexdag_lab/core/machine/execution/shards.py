@@ -45,6 +45,7 @@ def _change(step: Step, node: str, fence: int, change: ShardChange, worker: str 
 
 
 def _end(step: Step, node: str, fence: int, change: ShardChange, why: str = "") -> None:
+    """Recalls the shard with this `fence`, and wakes the other shards if it leaves items behind."""
     worker = _leases(step, node).spread.worker_of(fence)
     step.act(ef.Recall(((node, fence),)))
     _change(step, node, fence, change, worker or "", why)
@@ -95,6 +96,7 @@ def route(step: Step, m: ms.Message) -> ms.Message | None:
 
 
 def _started(step: Step, m: ms.Started, spread: ShardTable) -> None:
+    """Accepts a shard that has started, unless its worker has one already or is unfit. A repeated shard is lost."""
     if (worker := spread.worker_of(m.fence)) is not None:
         if m.worker != worker or m.repeat:  # the pool repeats it, but that knows nothing of its leases
             _lose(step, m.node, m.fence, f"its worker {worker} is gone")
@@ -211,6 +213,7 @@ def decide_items(step: Step, m: ms.CallsReported, of_map: MapReport, report: Sha
 
 
 def _record(step: Step, m: ms.CallsReported, of_map: MapReport, report: ShardReport) -> None:
+    """Journals a shard's progress, and leases it as many new items as are allowed."""
     items, before = of_map.items, _leases(step, m.node).spread
     spread = before.after_report(m.worker, report)
     leases = ItemLeases(step.state, m.node, spread, step.at)

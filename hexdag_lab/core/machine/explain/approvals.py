@@ -47,6 +47,7 @@ def approval_alert(state: RunState, proposal: Proposal) -> Alert | None:
 
 
 def describe_change(change: ApprovalChange) -> str:
+    """One sentence on how a proposal changes the `approve=` of a tool."""
     if change.kind == "removed":
         return f"The proposal removes the approve= of {change.tool}, or the whole tool."
     if change.kind == "added":
@@ -59,6 +60,7 @@ def describe_change(change: ApprovalChange) -> str:
 
 
 def _describe_shifts(shifted: Sequence[VotedCall]) -> Iterator[str]:
+    """Yields sentences, tool by tool, on the past calls that would lose or gain a vote, or make `approve=` raise."""
     for shift, tool in dict.fromkeys((call.shift, call.tool) for call in shifted):
         calls = [call for call in shifted if (call.shift, call.tool) == (shift, tool)]
         subject = f"{counted(len(calls), 'past call')} of {tool}"

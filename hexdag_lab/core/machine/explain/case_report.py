@@ -132,6 +132,7 @@ def _tone_of(summary: CasesSummary) -> CaseTone:
 
 
 def _rows(summary: CasesSummary) -> Iterator[CaseCountRow]:
+    """Yields the rows of the table that compares both versions, then the price of a case; none while the test runs."""
     if summary.running:  # a count of half of the cases would read as the count of all
         return
     for row in summary.rows:
@@ -183,6 +184,8 @@ def _price(price: Fraction | None, *, is_estimate: bool) -> str:
 
 
 def _groups(summary: CasesSummary) -> Iterator[CaseGroup]:
+    """Yields the tested cases in groups by outcome, the worst first. A group may be empty."""
+
     def group(keys: Sequence[str], text: str, tone: CaseTone = "", why: str = "") -> CaseGroup:
         return {"text": f"{len(keys):,} {text}", "tone": tone, "keys": keys, "why": why}
 

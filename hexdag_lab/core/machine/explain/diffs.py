@@ -206,6 +206,7 @@ def _is_baselines(state: RunState, name: str, value: Any) -> bool:
 
 
 def _add_inputs(differ: Differ, old: Mapping[str, ValueRef], new: Mapping[str, ValueRef | None], values: bool) -> None:
+    """Adds a section to the diff for each changed input of the run."""
     for name, kept in sorted(new.items()):
         was = old.get(name)
         if was is not None and kept is not None and was.sha256 == kept.sha256:

@@ -156,6 +156,7 @@ def _alert(alert: Alert) -> Iterator[str]:
 
 
 def _test(report: CaseReport) -> Iterator[str]:
+    """Yields the Markdown blocks for a test on past cases: headline, table, groups of cases and verdict."""
     yield f"**{as_text(report['headline'])}** {as_text(report['about'])}".rstrip()
     if report["rows"]:
         lines = [f"| | {report['current']} | proposed | |", "| --- | ---: | ---: | --- |"]
@@ -174,6 +175,7 @@ def _verdict(evidence: Evidence) -> str:
 
 
 def _checks(outline: CardOutline, unseen: Sequence[str]) -> Iterator[str]:
+    """Yields the lines of a proposal's checklist: warnings and failed checks first, then findings or passed checks."""
     proposal, evidence, note = outline.proposal, outline.evidence, outline.objective
     warnings = [note.text, *unseen] if note is not None and note.warns else unseen
     yield from (f"{checklist.WARNING} {text}" for text in warnings)

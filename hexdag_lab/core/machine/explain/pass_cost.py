@@ -52,6 +52,7 @@ def pass_cost(old: GraphPass, new: GraphPass) -> PassCost | None:
 
 
 def _cost_of(side: GraphPass, other: GraphPass) -> Fraction | None:
+    """The dollars that the model calls of one pass of `side` cost; None if the cost of any node is unknown."""
     total = FREE
     for name in side.dag.nodes:
         rec = side.finished_record(name)

@@ -130,6 +130,7 @@ def earlier_remarks(state: RunState, proposal: Proposal, viewer: str) -> tuple[R
 
 
 def thread_lines(state: RunState, proposal: Proposal, viewer: str) -> tuple[str, ...]:
+    """The latest revisions and requests for changes that led to a proposal, one line each."""
     remarks = earlier_remarks(state, proposal, viewer)
     lines = [
         _request(one)

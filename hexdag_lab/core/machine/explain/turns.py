@@ -85,6 +85,7 @@ def why_no_plan(state: RunState) -> str:
 
 
 def _outcome(state: RunState, turn: AgentTurn) -> str:
+    """Says what an agent is doing in its turn, or how that turn has ended."""
     if turn.is_open:
         return f"{turn.agent} {activity(turn)}"
     if turn.proposed:

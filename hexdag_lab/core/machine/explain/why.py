@@ -47,6 +47,7 @@ def why(state: RunState, node: str, fixes: Mapping[str, str] = FrozenDict()) -> 
 
 
 def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
+    """The most relevant remark on a node's state, such as what it waits for; None if there is nothing to explain."""
     rec = state.nodes.get(node)
     if rec is None:
         return state.gone[node].why if node in state.gone else f"there is no node {node!r} in v{state.version}"
@@ -127,6 +128,7 @@ def why_no_case_begins(state: RunState) -> str:
 
 
 def _open_decisions(state: RunState, node: str) -> str:
+    """Says which votes or questions the steps of `node` wait for; empty if there are none."""
     waiting = [entry for entry in state.steps.waiting_in(node) if not is_decided(state, entry.request)]
     if not waiting:
         return ""
@@ -195,6 +197,7 @@ def _holds_by_node(state: RunState) -> dict[str, AgentHold]:
 
 
 def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:
+    """Why a node has not started: it lacks a worker, an upstream, its wave or a lease. None if nothing holds it up."""
     spec = state.dag.entries[node].spec
     if said := _in_no_region(state, spec.requires):
         return said

@@ -110,6 +110,7 @@ def reservation_of(state: RunState, id_: str) -> CallReservation | None:
 
 
 def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
+    """Updates the ledger's open model calls: releases and adds reservations, and notes queued calls and new routes."""
     for id_ in e.released:
         state = _forget(state, id_)
     state = reserve(state, *e.reservations)
@@ -123,6 +124,7 @@ def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
 
 
 def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
+    """Books a model call that has ended, or its later bill, and records its answer for replay."""
     if e.is_billed:
         return _book_bill(state, e.call)
     if e.call.response and not e.call.replayed:
@@ -152,6 +154,7 @@ def _book_bill(state: RunState, billed: CallReceipt) -> RunState:
 
 
 def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCalled) -> RunState:
+    """Remembers a model call's answer under its replay key, and notes the call as a step of its pass or trial."""
     answers = state.ledger.answers
     replayed = answers.get(reservation.key) if reservation.replays else None
     origin = e.call.id if replayed is None else replayed.origin

@@ -278,6 +278,7 @@ def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
 
 
 def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, now: float) -> CallReservation:
+    """Builds the reservation for an announced model call: its expected cost, or the recorded answer to replay."""
     source = replace(source, item=intent.item, agent=intent.agent)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
     amount = amount_of(state.ledger, intent) if state.ledger.rates else intent.amount
@@ -313,6 +314,7 @@ def _is_replayed(state: RunState, recorded: RecordedAnswer, call: CallReservatio
 
 
 def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent) -> CallReservation:
+    """Adds the key under which the call's answer is recorded and found again for replay."""
     source = reservation.source
     if source.experiment:
         # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.

@@ -36,6 +36,7 @@ def sample_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunN
 
 
 def _retry_notices(state: RunState, event: ev.NodeRetrying | ev.NodeFailed) -> Iterator[RunNotice]:
+    """Yields a warning if a node's retries have only replayed the answers that its model gave before a question."""
     name = event.node
     if name not in state.nodes or event.failure is None or event.failure.final or not state.dag.nodes[name].retries:
         return

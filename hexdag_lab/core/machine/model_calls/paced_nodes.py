@@ -42,6 +42,7 @@ def _note_queued(step: Step, request: SlotRequest, slots: SendSlots) -> None:
 
 
 def _decide_for_node(step: Step, m: ms.CallsReported, reply: PaceReply) -> PaceReply:
+    """Journals when a node's calls begin or cease to be paced. Returns `reply`, without slots if the node is held."""
     rec = step.record(m.node) if is_stage(step.state, m.node) else step.current(m)
     if rec is None:
         return reply

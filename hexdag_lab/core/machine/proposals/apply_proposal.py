@@ -143,6 +143,7 @@ def relieve(step: Step, by: str, why: str) -> None:
 
 
 def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect, by: str) -> None:
+    """Applies an approved change as the next version of the graph, and resumes whatever waited for it."""
     assert proposal.effect is not None
     has_moved_on = effect.verbs() != proposal.effect.verbs() or effect.not_undone != proposal.effect.not_undone
     step.emit(

@@ -62,6 +62,7 @@ def examine(
 
 
 def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
+    """The failed checks of a change that a queue cannot take: an unfit graph, or a value for its source or a stage."""
     assert rebased.target is not None
     source = queue_of(state).terms.source
     if (problem := graph_problem(rebased.target, source)) is not None:
@@ -74,6 +75,10 @@ def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
 
 
 def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
+    """Checks that each required parameter is still filled after the change.
+
+    Returns the failures, or one passed check.
+    """
     assert rebased.target is not None
     touched = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
     inputs, found = inputs_after(state.inputs, rebased), []

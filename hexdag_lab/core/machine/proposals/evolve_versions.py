@@ -27,6 +27,7 @@ from hexdag_lab.core.runs.value import ValueRef
 
 
 def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
+    """Applies a changeset to the state: removes, adds and resets nodes, sets given results, and adds the version."""
     dag = state.dag.apply(e.changeset).numbered(e.version)
     nodes, gone, outstanding = state.nodes, state.gone, state.outstanding
     left = state.left + len(e.changeset.added)

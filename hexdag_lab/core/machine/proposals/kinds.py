@@ -59,6 +59,7 @@ class ProposalKind(ABC):
 
 class _GraphChange(ProposalKind):
     def check(self, state: RunState) -> Proposal | Conflict | None:
+        """The proposal rebased on the current graph and checked; or its conflict; None if it is empty."""
         rebased = self.proposal.changeset.rebase(state.dag)
         if isinstance(rebased, Conflict):
             return rebased

@@ -18,6 +18,7 @@ def actions_not_undone(state: RunState, change: Changeset) -> tuple[tuple[str, s
 
 
 def _restored_version(state: RunState, change: Changeset) -> int | None:
+    """The number of the earlier version that `change` goes back to; None if it is no revert."""
     restored: list[int] = [outcome.version for outcome in change.results.values() if outcome and outcome.version]
     if restored:
         return min(restored)

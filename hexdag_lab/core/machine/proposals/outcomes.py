@@ -64,6 +64,7 @@ def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
 
 
 def _by_run_objective(state: RunState, number: int) -> ObjectiveOutcome | None:
+    """Whether version `number` kept or improved the run's objective; None if the version before it had no score."""
     dag, earlier = state.versions[number - 1].dag, records_in(state, number - 1)
     old = objective_in(state, state.versions[number - 2].dag, number, records=earlier)
     if old is None:

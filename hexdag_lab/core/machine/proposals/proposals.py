@@ -60,6 +60,7 @@ HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
 
 
 def propose(step: Step, m: ms.Propose) -> None:
+    """Validates a new proposal, runs its checks and opens its vote. Replies with its id, or with a refusal."""
     state = step.state
     seat = _may(state, m.by, "propose")
     if isinstance(m.steers, End) and (barred := may_steer(state, m.by)) is not None:
@@ -262,6 +263,7 @@ def _is_said_again(m: ms.Propose, proposal: Proposal) -> bool:
 
 
 def _may(state: RunState, who: str, what: str) -> Seat | NotAllowed:
+    """The seat of `who`, or the refusal if they are a stranger or an observer. `what` is the verb for its message."""
     seat = state.seats.get(who)
     if seat is None:
         return NotAllowed(
@@ -301,6 +303,7 @@ def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
 
 
 def cast_ballot(step: Step, m: ms.CastBallot) -> None:
+    """Counts a ballot if it is valid and its proposal still takes it. Replies with True, or with a refusal."""
     state = step.state
     seat = _may(state, m.by, "vote")
     if isinstance(seat, Refused):
@@ -347,6 +350,7 @@ def takes_ballot(state: RunState, proposal: Proposal, voter: str) -> bool:
 
 
 def _already_decided(proposal: Proposal) -> AlreadyDecided:
+    """The error for a vote that comes too late. It says how the proposal ended, and what to do instead."""
     when = f"{proposal.state} by {deciders(proposal)}" if proposal.decided_by else proposal.state
     why, check = why_and_check(proposal)
     text = f"proposal {proposal.id} is {when}: {why}"
@@ -390,6 +394,7 @@ def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
 
 
 def _count(step: Step, m: ms.CastBallot) -> None:
+    """Records a valid ballot, as a vote or as mere advice, and decides the proposal if that is now possible."""
     ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost, m.in_bulk)
     if m.arguments or m.for_all:
         ballot = replace(ballot, arguments=m.arguments, for_all=m.for_all)
@@ -463,6 +468,7 @@ def _unknown(id_: str) -> Refused:
 
 
 def _not_in(proposal: Proposal, who: str) -> NotAllowed | None:
+    """The refusal for someone who is not among the voters on `proposal`; None for a voter."""
     electorate = proposal.electorate
     if electorate is None or all(seat.id != who for seat in electorate.seats):
         if who == proposal.by:
@@ -482,6 +488,7 @@ def _looked_at_another(proposal: Proposal, seen: str) -> Refused | None:
 
 
 def voter_absent(step: Step, m: ms.VoterAbsent) -> None:
+    """Records that an agent has failed to vote. If that suspends it, it is absent from all open votes on tool calls."""
     was_suspended = m.agent in step.state.suspended
     _record_absence(step, m)
     if was_suspended or m.agent not in step.state.suspended:
@@ -494,6 +501,7 @@ def voter_absent(step: Step, m: ms.VoterAbsent) -> None:
 
 
 def _record_absence(step: Step, m: ms.VoterAbsent) -> None:
+    """Casts an "absent" ballot for an agent that still owes its vote, and decides the proposal if it can."""
     proposal = step.state.proposals.get(m.proposal)
     if (
         proposal is None
@@ -562,6 +570,7 @@ def _silent(step: Step, proposal: Proposal, electorate: Electorate, at: float) -
 
 
 def withdraw(step: Step, m: ms.Withdraw) -> None:
+    """Ends an open proposal at the request of its author or of the run's owner."""
     _settle_late(step, m.proposal, step.at)
     proposal = step.state.proposals.get(m.proposal)
     if proposal is None:

@@ -99,6 +99,7 @@ def _replaces(new: Proposal, old: Proposal) -> bool:
 
 
 def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
+    """A new proposal with the content of the expired `old`, without its ballots and checks."""
     return Proposal(
         id=renewal_id(old.id),
         by=old.by,

@@ -24,6 +24,7 @@ def open_tool_vote(step: Step, call: ProposedCall) -> str:
 
 
 def proposal_for(step: Step, call: ProposedCall) -> Proposal:
+    """Builds the proposal that asks to approve a tool call, under the next free id. It changes no graph."""
     state = step.state
     number = state.tools.opened + 1
     while (id_ := call_id(state.run, number)) in state.proposals:

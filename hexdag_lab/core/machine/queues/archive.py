@@ -93,6 +93,7 @@ def _is_needed(state: RunState, step: StepEntry) -> bool:
 
 
 def cases_archived(state: RunState, e: ev.CasesArchived) -> RunState:
+    """Drops the calls and steps of archived cases from the state, and keeps only a small row for each case."""
     queue = queue_of(state)
     ledger = state.ledger
     cases = [gather_case(state, key) for key in e.keys]
@@ -140,6 +141,7 @@ def _small_row(case: WholeCase, page: ValueRef) -> CaseRecord:
 
 
 def _without_steps(record: StepRecord, cases: Sequence[WholeCase]) -> StepRecord:
+    """Returns `record` without the steps and scopes of `cases`."""
     steps = {step.id: step for case in cases for step in case.steps}
     keys = (f"{step.node} {step.key}" for step in steps.values())
     by_key = record.by_key.update({key: None for key in keys if record.by_key.get(key) in steps})

@@ -79,6 +79,7 @@ def offer_test(
 def _describe_shortfall(
     state: RunState, proposal: str, cases: int, by: str, budget: Fraction | None, price: float
 ) -> str:
+    """Warns that the money may not suffice to test `cases` cases, and says how to add more; empty if it suffices."""
     left = allowance(state, proposal, by, budget)
     money = min((limit for limit in (left, budget) if limit is not None), default=None)
     reserved = float(queue_of(state).max_reserved)

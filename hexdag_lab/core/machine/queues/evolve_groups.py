@@ -44,6 +44,7 @@ def _listener_left(state: RunState, e: ev.ListenerLeft) -> RunState:
 
 
 def _case_received(state: RunState, e: ev.CaseReceived) -> RunState:
+    """Records what a case's `ctx.receive` has got. A received message is itself a case, which is now done."""
     queue = queue_of(state)
     case = _without_listener(queue.cases[e.key], e.position)
     called_at = case.receive_at(e.position).called_at or e.at

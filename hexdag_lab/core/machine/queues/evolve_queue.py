@@ -32,6 +32,7 @@ def _with_cases(state: RunState, cases: Iterable[CaseRecord]) -> RunState:
 
 
 def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
+    """Adds new cases to the queue and to their groups, updates known ones, and flags those whose value has changed."""
     queue = queue_of(state)
     rows = []
     new = list[str]()
@@ -102,6 +103,7 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
 
 
 def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
+    """Records how a case has ended, and updates the queue's circuit breaker and its recent costs."""
     case = queue_of(state).cases[e.key]
     case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at, listeners=())
     queue = outages.after_end(queue_of(state), case)
@@ -143,6 +145,7 @@ def _cases_checked(state: RunState, e: ev.CasesChecked) -> RunState:
 
 
 def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
+    """Adds, updates or removes a walker in the queue's table."""
     queue = queue_of(state)
     walker = queue.walkers.get(str(e.fence)) or Walker(e.fence, e.version, e.at)
     match e.change:
@@ -168,6 +171,7 @@ def _without_walker(queue: QueueState, walker: Walker, *, is_lost: bool = False)
 
 
 def _with_load_result(queue: QueueState, e: ev.WalkerChanged) -> QueueState:
+    """Notes that a worker could not load a version, and when to try again; clears that when a retry has loaded it."""
     version = str(e.version)
     known = queue.unloadable.get(version)
     if e.change == "unfit" and e.failure is not None:

@@ -38,6 +38,7 @@ def graph_problem(dag: Dag, source: str) -> Refused | None:
 
 
 def _stage_problem(dag: Dag, graph: QueueGraph, name: str) -> tuple[str, str] | None:
+    """Why the node `name` cannot be a stage of a queue, and the fix; None if it can."""
     spec = dag.nodes[name]
     if spec.always:
         return "has always=True, but a queue has no end to clean up after", "use try and finally inside the stage"

@@ -24,6 +24,7 @@ def group_violations(queue: QueueState) -> Iterator[str]:
 
 
 def _lines(queue: QueueState, cases: list[CaseRecord]) -> Iterator[str]:
+    """Yields each broken rule about the order in which the cases of a group take their turns."""
     lines = defaultdict[str, tuple[str, ...]](tuple)
     for case in cases:
         if case.is_behind != (case.is_in_line and bool(lines[case.group])):
@@ -46,6 +47,7 @@ def _counts(queue: QueueState, cases: list[CaseRecord]) -> Iterator[str]:
 
 
 def _listeners(queue: QueueState, case: CaseRecord, *, is_timed: bool) -> Iterator[str]:
+    """Yields each broken rule about a case that waits for a message, such as missing one that has come."""
     if case.state == "listening" and not case.listeners:
         yield f"{case.key} is listening, and has no listener"
     if case.listeners and not case.is_open:
@@ -61,6 +63,7 @@ def _listeners(queue: QueueState, case: CaseRecord, *, is_timed: bool) -> Iterat
 
 
 def _messages(queue: QueueState, case: CaseRecord) -> Iterator[str]:
+    """Yields each broken rule about received messages, such as one that is received twice or by another group."""
     if case.received_by and (case.state != "done" or case.leases):
         yield f"{case.key} was received, but has run or is not done"
     keys = [each.message for each in case.receives if each.message]

@@ -34,6 +34,7 @@ def after_asking(queue: QueueState, keys: tuple[str, ...]) -> QueueState:
 
 
 def after_end(queue: QueueState, case: CaseRecord) -> QueueState:
+    """Updates the circuit breaker after a case has ended: a success resets it, and repeated failures trip it."""
     if case.state == "done":
         return queue._replace(failed_in_a_row=0, outage=None)
     outage = queue.outage

@@ -82,6 +82,7 @@ def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
 
 
 def _decide_calls(step: Step, m: ms.CallsReported, repeated: dict[str, CallGrant]) -> tuple[CallGrant, ...]:
+    """Answers the model calls that a walker announces, in their order. `repeated` has the answers known already."""
     by_stage = defaultdict[str, list[CallIntent]](list)
     granted = dict(repeated)
     for intent in m.report.intents:
@@ -135,6 +136,7 @@ def _walker_of(state: RunState, m: ms.CallsReported) -> Walker | None:
 
 
 def _end_stage(step: Step, end: StageEnd) -> None:
+    """Records a stage's result for a case, or fails the case. A report from an outdated lease is ignored."""
     case = queue_of(step.state).cases.get(end.key)
     if case is None or not case.walker or (case.leases, case.stage) != (end.lease, end.stage):
         return
@@ -210,6 +212,7 @@ def _idle_state(step: Step, case: CaseRecord) -> CaseState | None:
 
 
 def _lease(step: Step, walker: Walker) -> None:
+    """Hands a walker the cases that it may run now: wakes those that it still holds, and leases it new ones."""
     cases = leases.cases_for(step.state, walker, step.at)
     if in_place := [case for case in cases if case.walker]:
         step.emit(ev.CasesMoved, keys=tuple(case.key for case in in_place), state="running")

@@ -58,6 +58,7 @@ def _asked_again(old: Proposal, call: ProposedCall) -> ProposedCall:
 
 
 def _replace_request(step: Step, old: Proposal, call: ProposedCall) -> None:
+    """Opens a new vote on `call` in place of `old`, so that the voters see the group's new message."""
     assert old.electorate is not None
     new = proposal_for(step, call)
     if old.state not in _APPROVED:  # or each message would put off its deadline, and send it to the end of the inbox

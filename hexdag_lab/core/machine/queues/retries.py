@@ -61,6 +61,7 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
 
 
 def _why_not_retried(state: RunState, case: CaseRecord) -> str:
+    """Why a case cannot be retried; empty if it can."""
     if case.state in ("failed", "listening"):
         return ""
     if case.state != "cancelled":
@@ -118,6 +119,7 @@ def _has_the_fix(state: RunState, case: CaseRecord, stage: str) -> bool:
 
 
 def _calls_before(state: RunState, actions: list[StepEntry]) -> tuple[tuple[str, str], ...]:
+    """The id and key of each replayable model call that has led to `actions`, directly or not, oldest first."""
     todo = [entry for entry in actions if not entry.is_superseded and _is_outermost(entry.intent.place)]
     keys = dict[str, str]()
     while todo:

@@ -352,6 +352,7 @@ def _from_first_listener(deadlines: Heap, cases: LayeredMap[CaseRecord]) -> Heap
 
 
 def _counted_as(case: CaseRecord) -> Iterator[str]:
+    """Yields the keys of the queue's counters that include this case, such as "failed " or "done classify"."""
     yield f"{case.state} "
     if case.is_behind:
         yield "behind "

@@ -25,6 +25,7 @@ def troubles(state: RunState) -> list[str]:
 
 
 def describe_held_groups(state: RunState) -> str:
+    """Names the failed cases that hold up their groups, and counts the cases behind them; empty if there are none."""
     queue = queue_of(state)
     holding = holding_cases(queue)
     if not holding or state.resting:

@@ -59,6 +59,7 @@ def dispatch(step: Step) -> None:
 
 
 def _grow(step: Step, version: int) -> None:
+    """Submits one more walker for `version`, if cases wait for one and the pool has room on another worker."""
     state = step.state
     queue = queue_of(step.state)
     peers = leases.walkers_of(state, version)
@@ -78,6 +79,7 @@ def _grow(step: Step, version: int) -> None:
 
 
 def walker_task(state: RunState, walker: Walker) -> Task:
+    """Builds the task that a worker runs as a walker. It carries all stages of the walker's version."""
     version = state.versions[walker.version - 1]
     graph = graph_of(state, walker.version)
     records = dict(records_of(state, walker.version).items())
@@ -110,6 +112,7 @@ def walker_task(state: RunState, walker: Walker) -> Task:
 
 
 def _stage_of(state: RunState, name: str) -> StageTask:
+    """Builds what a walker needs to run the stage `name`, with the inputs of a case apart from the shared ones."""
     graph = graph_of(state)
     entry = state.dag.entries[name]
     task = task_of(state, name)

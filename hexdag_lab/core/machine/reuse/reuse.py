@@ -83,6 +83,7 @@ def index_replaced(step: Step, before: RunState, node: str) -> None:
 
 
 def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
+    """Adds a node's stored result to the cache index, if it follows from the node's code and inputs alone."""
     if step.state.dry_run is not None:  # any result may rest on a stand-in, or on a refusal that its code has caught
         return
     made, result = rec.reuse.made, rec.result

@@ -18,6 +18,7 @@ class AnnouncedQuestion(AnnouncedStep):
     """A question in a run."""
 
     def decide(self) -> StepGrant:
+        """Replays the earlier answer if it is still valid; otherwise waits for one, asking if need be."""
         state, asks = self.step.state, self.intent.ask
         assert asks is not None
         if (own := state.steps.waits.get(self.intent.id)) is not None:
@@ -77,6 +78,7 @@ class AnnouncedQuestion(AnnouncedStep):
         return {entry.request: entry for entry in alive if entry.pass_id >= current.scope.diverged_in}
 
     def _find(self, entries: dict[str, StepEntry]) -> Question | None:
+        """The earlier question of this scope that the announced one repeats, if any."""
         state, intent = self.step.state, self.intent
         assert intent.ask is not None
         owned = [entry for entry in entries.values() if self.current.owns(entry)]

@@ -48,6 +48,7 @@ def doubt_about(current: ScopePass, recorded: StepEntry, intent: StepIntent) -> 
 
 
 def _why_no_result(recorded: StepEntry, intent: StepIntent) -> str:
+    """Tells people why a recorded action has no result to replay; empty if it has one."""
     outcome = recorded.outcome
     if outcome is None:
         return "It has started in an earlier attempt, which has not reported its end"
@@ -76,6 +77,7 @@ def is_harmless_to_repeat(current: ScopePass, recorded: StepEntry, now: float) -
 
 
 def ask_about(current: ScopePass, recorded: StepEntry, intent: StepIntent, doubt: Doubt) -> Ask:
+    """Builds the question whether an action in doubt was done, has failed or should run again."""
     text = f"Was {call_text(intent.name, '')} done? {doubt.text}."
     if doubt.covers_all:
         text = f"{text} Your answer holds for all such calls of {current.node}."

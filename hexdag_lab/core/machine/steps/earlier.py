@@ -10,6 +10,7 @@ from .record import ScopeRecord
 
 
 def earlier_steps(state: RunState, node: str) -> EarlierSteps | None:
+    """What a new attempt of `node` must know of the actions and questions of earlier ones; None if there is nothing."""
     steps = state.steps.of_node(node)
     own = state.steps.scope(node, "")
     acted_below = _acted_below(state, node) - steps.released

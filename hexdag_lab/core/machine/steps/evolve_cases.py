@@ -28,6 +28,7 @@ def _items_returned(state: RunState, e: ev.ItemsReturned) -> RunState:
 
 
 def _cases_matched(state: RunState, e: ev.CasesMatched) -> RunState:
+    """Records the answer "same cases": indexes the earlier actions that the node may adopt as its own."""
     match = state.steps.of_node(e.node).match or CaseMatch()
     entries = [state.steps.entries[id_] for id_ in e.actions]
     by_label = defaultdict[str, list[str]](list)

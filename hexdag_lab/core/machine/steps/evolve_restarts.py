@@ -80,6 +80,7 @@ def _node_succeeded(before: RunState, state: RunState, e: ev.NodeSucceeded) -> R
 
 
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    """Counts a new version as a rerun, a retry or an edit for each node that it starts again."""
     asked = {name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes}
     detailed = {name: how for name, how in e.changeset.detailed_reruns.items() if name in asked}
     in_part = {name for name, how in detailed.items() if how.items}

@@ -20,6 +20,7 @@ _NO_TOOLS = ("question", "receive", "refused")
 
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
+    """Records a step that a pass has reached, and marks the earlier steps that it takes over or supersedes."""
     current = ScopePass.at(state, e.node, e.step.place, e.at)
     entry = _entry_of(current, e)
     steps = state.steps.with_entry(entry)
@@ -65,6 +66,7 @@ def _in_all_wordings(current: ScopePass, ids: Iterable[str]) -> list[StepEntry]:
 
 
 def _passed_over(current: ScopePass, entry: StepEntry, superseded: list[StepEntry]) -> tuple[str, ...]:
+    """The keys of the scope's passed-over actions after `entry`: those that were superseded, or taken as done."""
     keys = dict.fromkeys((*current.scope.passed_over, *(each.key for each in superseded)))
     if entry.is_taken_as_done:
         keys[entry.key] = None
@@ -97,6 +99,7 @@ def _without_retried(current: ScopePass, entry: StepEntry) -> ScopeRecord:
 
 
 def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
+    """Builds the record of a reached step, with the steps that led to it. A replay takes the original's outcome."""
     scope, entries = current.scope, current.state.steps.entries
     key = e.request if e.step.kind == "question" else e.step.key
     before, asked_by = scope.progress.recent, scope.progress.asked_by
@@ -143,6 +146,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
 
 
 def _with_step(scope: ScopeRecord, entry: StepEntry, *, is_new: bool) -> ScopeRecord:
+    """Files a step among the scope's requests or tool calls, and adds it to the progress of the current pass."""
     if entry.intent.kind == "question" or entry.state in ("waiting", "rejected"):
         scope = scope._replace(requests=scope.requests.set(entry.key, entry.id))
     else:
@@ -197,6 +201,7 @@ def _actions_inherited(state: RunState, e: ev.ActionsInherited) -> RunState:
 
 
 def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
+    """Stores the outcome of a step. A finished action also resets the node's count of lost attempts."""
     entry = replace(state.steps.entries[e.step], state=e.outcome.state, outcome=e.outcome)
     steps = state.steps.with_entry(entry)
     if entry.may_have_acted:
@@ -212,6 +217,7 @@ def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
 
 
 def _drop(state: RunState, ids: Iterable[str]) -> RunState:
+    """Marks steps as dropped. One that was allowed to start gives its key back to the call before it."""
     steps = state.steps
     for id_ in ids:
         entry = steps.entries[id_]

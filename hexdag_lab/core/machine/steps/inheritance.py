@@ -33,6 +33,7 @@ def actions_to_inherit(state: RunState, nodes: Container[str] | None = None) -> 
 
 
 def _inherited(state: RunState, entry: StepEntry, seq: int) -> StepEntry:
+    """A copy of a recorded action for another run, without its links to this run's passes and requests."""
     outcome = entry.outcome or STILL_RUNNING
     if outcome.state == "raised":  # it runs again, and the actions inside it are replayed
         outcome = replace(outcome, value=None)

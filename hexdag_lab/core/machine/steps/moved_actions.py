@@ -47,6 +47,7 @@ def actions_in(state: RunState, node: str, scope: str) -> Iterator[StepEntry]:
 
 
 def _has_moved_from(current: ScopePass, intent: StepIntent, node: str) -> bool:
+    """Whether the announced action seems to be one that has already run in `node`, before the code was rearranged."""
     state = current.state
     equal = state.steps.equal_action(node, intent.key)
     root = root_in(current, node)
@@ -71,6 +72,7 @@ def _has_moved_from(current: ScopePass, intent: StepIntent, node: str) -> bool:
 
 
 def _may_be_reworded(current: ScopePass, entry: StepEntry) -> bool:
+    """Whether the action `entry` of another node may have moved to this one, with other arguments."""
     state = current.state
     if not _is_added_since(current, entry):
         return False

@@ -74,6 +74,7 @@ def answer_to(announced: AnnouncedStep, ask: Ask) -> Question | StepGrant:
 
 
 def _unanswered_scopes(announced: AnnouncedStep) -> OtherScopes:
+    """The removed items, earlier node names and moved calls that may hold this work, unless people have answered."""
     state, node, intent = announced.step.state, announced.node, announced.intent
     own = state.steps.of_node(node)
     matched = frozenset[str]() if own.match is None else own.match.causes
@@ -135,6 +136,7 @@ def _find_question(state: RunState, node: str, ask: Ask) -> Question | None:
 
 
 def _ask_about(announced: AnnouncedStep, others: OtherScopes) -> Ask:
+    """Builds the question whether the node's work is new, or is what `others` have already done."""
     node, intent = announced.node, announced.intent
     count = counted(len(others.items), "item")
     if others.items == [""]:

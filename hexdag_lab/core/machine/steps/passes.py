@@ -44,6 +44,7 @@ def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
 
 
 def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
+    """The counts of retries, reruns and other restarts that apply to the scope at `place` now."""
     if place.stage:  # a case gets other code only by a retry, and that keeps what has led to its actions
         case = queue_of(state).case(place.item)
         retries = 0 if case is None else case.retries
@@ -95,6 +96,7 @@ class ScopePass(NamedTuple):
         return found
 
     def _begin(self, now: float) -> ScopePass:
+        """Starts a new pass, and works out which earlier actions and model calls it is expected to repeat."""
         scope = self.scope._replace(
             item=self.place.item,
             content=self.place.content,

@@ -23,6 +23,7 @@ class AnnouncedReceive(AnnouncedStep):
     """A call of `ctx.receive` in a queue."""
 
     def decide(self) -> StepGrant:
+        """Answers `ctx.receive` with its recorded result, the next message or a timeout, or makes it wait."""
         state = self.step.state
         if state.queue is None or not state.queue.terms.group or not self.intent.place.stage:
             return StepGrant("refuse", why=NO_GROUPS)

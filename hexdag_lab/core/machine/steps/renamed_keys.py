@@ -23,6 +23,7 @@ class AnnouncedKey(AnnouncedStep):
     """An item with a new key and the value of a gone one, which waits for the word to start."""
 
     def decide(self) -> StepGrant:
+        """Asks whether new keys are renamed items, then renames their records or lets them run as new."""
         state = self.step.state
         gone = self.intent.gone_items
         nodes = [self.node, *later_stages(state, self.node)]
@@ -48,6 +49,7 @@ class AnnouncedKey(AnnouncedStep):
         return ask_whether_new(fact, "the new items", "they were only renamed, and keep their results and actions")
 
     def _rename(self, nodes: list[str], by: str) -> None:
+        """Gives each new key the recorded steps of the old key that it replaces, in all of `nodes`."""
         if any(isinstance(event, ev.KeysRenamed) for event in self.step.events):  # for another item of this report
             return
         state = self.step.state

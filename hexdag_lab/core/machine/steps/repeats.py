@@ -114,6 +114,7 @@ def _match(state: RunState, repeats: Repeats, report: CallReport) -> Repeated | 
 
 
 def _is_same_step(state: RunState, scope: ScopeRecord, entry: StepEntry, intent: StepIntent) -> bool:
+    """Whether `intent` exactly repeats the settled step `entry`."""
     then = entry.intent
     if then.kind != intent.kind or intent.is_unreadable or not _is_settled(scope, entry):
         return False

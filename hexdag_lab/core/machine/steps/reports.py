@@ -26,6 +26,7 @@ from .whole_numbers import match_whole_numbers
 
 
 def on_report(step: Step, sent: ms.CallsReported) -> None:
+    """Handles a worker's report: records the steps that have ended, answers the new ones, and notes what waits."""
     rec = step.state.nodes.get(sent.node)
     is_spread = rec is not None and rec.spread is not None
     m = shards.as_of_node(step, sent) if is_spread else sent
@@ -76,6 +77,7 @@ def record_outcomes(step: Step, report: StepReport) -> None:
 
 
 def _record_ends(step: Step, m: ms.CallsReported) -> None:
+    """Records the outcomes in a report, and drops the steps that the user's code no longer waits for."""
     report = m.report.steps
     record_outcomes(step, report)
     if not report.dropped:
@@ -94,6 +96,7 @@ def _is_running(step: Step, m: ms.CallsReported) -> bool:
 
 
 def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
+    """Decides an announced step, if it comes from the node's current attempt. A replaced attempt may only read."""
     # An action that is left to finish may still read.
     replaced = StepGrant("run") if intent.kind == "read_only" else REPLACED
     rec = step.record(m.node)

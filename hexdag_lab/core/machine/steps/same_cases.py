@@ -71,6 +71,7 @@ def _id_of_copy(current: ScopePass, entry: StepEntry, key: str = "") -> str:
 
 
 def _adopt(announced: AnnouncedStep, entry: StepEntry, key: str) -> StepGrant:
+    """Copies the action `entry` into the announced step's scope under `key`, and decides that step again."""
     step, current, new = announced.step, announced.current, announced.intent
     is_equal = key == new.key
     intent = replace(

@@ -58,6 +58,7 @@ class AnnouncedCall(AnnouncedStep):
     """A tool call in a run."""
 
     def decide(self) -> StepGrant:
+        """Answers the worker: replay the call's recorded outcome, run it, wait for people, or announce it again."""
         if self.intent.subject:
             if (matched := match_by_injected(self.current, self.intent)) is None:
                 return AGAIN
@@ -130,6 +131,7 @@ class AnnouncedCall(AnnouncedStep):
         return not uncovered
 
     def _standing_request(self, *, is_covered: bool) -> StepEntry | None:
+        """The earlier vote or question about this very call, if it still applies."""
         asked = self.current.request(self.intent.key)
         if asked is None or asked.intent.digest != self.intent.digest or not self.intent.has_inputs_of(asked.intent):
             return None
@@ -195,6 +197,7 @@ class AnnouncedCall(AnnouncedStep):
     # -- an action that is in the record
 
     def _repeat(self, recorded: StepEntry, asked: StepEntry | None) -> StepGrant:
+        """Decides a call that is on record: replays it, reruns it if that is safe, or asks whether it was done."""
         doubt = doubt_about(self.current, recorded, self.intent)
         if doubt is None:
             return self._replay(recorded)
@@ -245,6 +248,7 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("waiting", request=question, diverges=not self.current.has_repeated(recorded))
 
     def _take_as_done(self, recorded: StepEntry, question: Question) -> StepGrant:
+        """Replays an action that a person says was done, with their result, the stored one or a placeholder."""
         answer = json.loads(question.value or "null")
         shown = self.step.state.steps.entries[question.ask.step].intent
         is_shown = (shown.place.scope, shown.key) == (self.intent.place.scope, self.intent.key)
@@ -267,6 +271,9 @@ class AnnouncedCall(AnnouncedStep):
     # -- a new action
 
     def _begin(self) -> StepGrant:
+        """Decides a call that has not acted yet: runs it, unless it needs a vote or departs from what earlier passes
+        did.
+        """
         rejected = self.current.scope.progress.rejected.get(self.intent.whole_digest)
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
@@ -314,6 +321,10 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("running", call=call, **fields)
 
     def _put_to_vote(self, left_out: list[StepEntry], earlier: EarlierCall | None = None) -> StepGrant:
+        """Opens a vote on the call and waits for it.
+
+        `left_out` are the earlier actions that this pass has not repeated.
+        """
         intent = self.intent = replace(self.intent, correction=None)
         differs = bool(left_out or earlier)
         was_asked = self.current.request(intent.key) is not None
@@ -359,6 +370,7 @@ class AnnouncedCall(AnnouncedStep):
         return tuple(call_text(entry.intent.name, entry.arguments) for entry in actions[-MAX_DONE_BEFORE:])
 
     def _why_person(self, left_out: list[StepEntry], earlier: EarlierCall | None) -> str:
+        """Why a person must decide this call, rather than an agent or a policy; empty if anyone may."""
         if self.intent.unfit_correction:
             return self.intent.unfit_correction
         if earlier is not None:
@@ -372,6 +384,7 @@ class AnnouncedCall(AnnouncedStep):
         return ""
 
     def _follow_vote(self, asked: StepEntry) -> StepGrant:
+        """Acts on the call's vote: waits while it is open, runs the call if approved, or records the rejection."""
         proposal = self.step.state.proposals[asked.request]
         if asked.state == "rejected":
             return self.record("rejected", request=proposal.id, replays=asked.id)

@@ -212,6 +212,7 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
 
 
 def _describe_random(terms: StudyTerms, control: Control) -> str:
+    """Tells the user that the unchanged code scores differently in each fit, and what follows for the verdict."""
     spread = spread_of(terms, control)
     scores = listed([rounded(score, spread) for score in (terms.baseline.mean, *control.scores)])
     what = terms.subject.node_name(control.node, otherwise="its result")

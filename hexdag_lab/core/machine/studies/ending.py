@@ -77,6 +77,7 @@ def may_end(state: RunState, by: str) -> NotAllowed | None:
 
 
 def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
+    """Why the experiment `id_` cannot be proposed; None if it can."""
     study = study_of(state)
     seat = state.seats.get(m.by)
     found = study.experiments.get(id_)
@@ -239,6 +240,7 @@ def _evaluations(state: RunState, experiment: ExperimentRecord) -> list[Evaluati
 
 
 def _drop_losers(step: Step) -> None:
+    """Discards the stored results of experiments other than the baseline, the best and the proposed ones."""
     study = study_of(step.state)
     winners = dict.fromkeys((BASELINE, study.best, *(id_ for id_, _ in study.proposed)))
     kept = {one.key: one for id_ in winners for one in _evaluations(step.state, study.experiments[id_])}

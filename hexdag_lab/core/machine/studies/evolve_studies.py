@@ -20,6 +20,7 @@ from .state import StudyState
 
 
 def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
+    """Creates the state of a study, with the baseline as its first experiment."""
     baseline = ExperimentRecord(
         BASELINE,
         e.by,
@@ -43,6 +44,7 @@ def is_built_in(state: RunState, name: str) -> bool:
 
 
 def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
+    """Adds a submitted experiment to the study's queue. A look, which gets no score, goes to the front."""
     study, new = study_of(state), e.experiment
     study = study._replace(experiments=study.experiments.set(new.id, new))
     if new.look:  # somebody waits for it
@@ -69,6 +71,10 @@ def _start_clock(study: StudyState, at: float) -> StudyState:
 
 
 def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState:
+    """Queues and counts a new experiment, and notes whether it repeats an earlier one.
+
+    `graph` is its graph's digest.
+    """
     study = study._replace(tried=study.tried + 1, queue=(*study.queue, new.id))
     if {new.parent, new.same_as} & study.excluded:
         study = study._replace(excluded=study.excluded | {new.id})
@@ -82,6 +88,7 @@ def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState
 
 
 def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyState:
+    """Stores an evaluation's new state. When it ends, its seconds count for the experiment that started it."""
     new = e.evaluation
     running = {fence: key for fence, key in study.running.items() if key != new.key}
     payers, experiments = dict(study.payers), study.experiments
@@ -114,6 +121,7 @@ def _outages_after(study: StudyState, evaluation: Evaluation) -> FrozenDict[str]
 
 
 def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
+    """Stores an experiment's score or failure, takes it off the queue, and updates which one is the best."""
     ended = replace(
         study.experiments[e.experiment],
         state=NodeState.SUCCEEDED if e.failure is None else NodeState.FAILED,
@@ -202,6 +210,7 @@ def _experimenter_paused(study: StudyState, e: ev.ExperimenterPaused) -> StudySt
 
 
 def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
+    """Adds an extension to the study's limits, and reopens the study if it had ended."""
     if e.extension.agents:
         study = study._replace(is_automatic=False)
     if e.extension.agents and not study.ended:  # an invitation does not call back the others

@@ -227,6 +227,7 @@ def end_finished(step: Step) -> None:
 
 
 def _end_if_done(step: Step, experiment: ExperimentRecord, found: Progress) -> bool:
+    """Ends an experiment with its score, preview or failure, if that is known by now. Returns whether it has ended."""
     if not found.ended:
         return _copy_answer(step, experiment)
     target, failed, measure = found.target, found.failed, measure_of(step.state, found)

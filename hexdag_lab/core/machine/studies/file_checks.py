@@ -98,6 +98,7 @@ def _not_checked(why: str) -> FileChecks:
 
 
 def _findings_in(answer: dict[str, Any], plan: FilePlan) -> tuple[Finding, ...]:
+    """Decodes the findings that the sandbox has returned, and adds the file and cell numbers that the user sees."""
     if "findings" not in answer:  # up to release 0.4, the node gave sentences
         leaks = [failed("hidden_labels", answer["unchecked"])] if answer["unchecked"] else []
         return (*leaks, *(doubt("whole_file", text) for text in answer["remarks"]))

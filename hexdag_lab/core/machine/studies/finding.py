@@ -170,6 +170,7 @@ def _simpler(state: RunState, chosen: ExperimentRecord) -> SimplerExperiment | N
 
 
 def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> _Ruling:
+    """Decides from the fits whether `chosen` beats the baseline. Returns the verdict with its reason."""
     if fits.change is None:
         return _Ruling("unchecked", fits.why, fits.leak)
     terms = study_of(state).terms
@@ -199,6 +200,7 @@ def _mean(measures: Sequence[Measure]) -> float | None:
 
 
 def _steps(state: RunState, chosen: ExperimentRecord, new_columns: Sequence[str]) -> tuple[Gain, ...]:
+    """The experiments that lead from the baseline to `chosen`, each with its author and its gain."""
     study = study_of(state)
     columns = columns_by_step(state, chosen, new_columns)
     steps, last = [], study.terms.baseline.mean

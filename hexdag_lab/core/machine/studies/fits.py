@@ -320,6 +320,7 @@ def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:
 
 
 def _failure(state: RunState, fits: list[ExperimentFit]) -> str:
+    """Says why the first failed fit has failed; empty if none has."""
     for experiment, fit in fits:
         if fit.failed is not None and fit.failed.failure is not None and fit.failed.failure.kind == OVER_BUDGET:
             return f"{LACKS_MONEY}: {fit.failed.failure.message}. {ADD_MONEY}"

@@ -54,6 +54,7 @@ def pass_on_review(step: Step, id_: str) -> None:
 
 
 def _pass_on_requests(step: Step, proposal: Proposal, study: str) -> None:
+    """Sends people's requests for changes to the study that made the proposal, or answers why it cannot revise it."""
     requests = requests_of_people(proposal)
     (baseline,) = extension_checks(step.state, StudyExtension(study))
     if not baseline.ok:

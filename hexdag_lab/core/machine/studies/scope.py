@@ -46,6 +46,7 @@ def unfit_graph(dag: Dag, objective: str, may_change: Collection[str], holdout: 
 
 
 def _flaws(dag: Dag, objective: str, may_change: Collection[str], holdout: str) -> Iterator[tuple[str, str]]:
+    """Yields each problem with a study's objective, holdout or `may_change`, and its fix."""
     judges = (objective, holdout) if holdout else (objective,)
     for name in (*judges, *may_change):
         if name not in dag:
@@ -80,6 +81,7 @@ def overstep(
 def _oversteps(
     terms: StudyTerms, base: Dag, inputs: Mapping[str, ValueRef], change: Changeset, look: str
 ) -> Iterator[tuple[str, str, str]]:
+    """Yields each way in which an experiment's change breaks the study's limits, as (rule, problem, fix)."""
     dag, own = base.apply(change), {*terms.may_change, *change.added}
     only = f"change only {listed(terms.may_change)}, or add nodes that feed into them"
     if change.results or change.inputs:

@@ -104,6 +104,7 @@ def _time_passes(step: Step, m: ms.Tick | ms.Slept) -> None:
 
 
 def _run_reports(step: Step, m: ms.ExtendStudy | ms.ReviseFinding | ms.FindingDecided) -> None:
+    """Handles what the parent run sends to its study: an extension, a request for changes or a decision."""
     match m:
         case ms.ExtendStudy():
             ending.extend(step, m)
@@ -127,6 +128,7 @@ def _update_seats(step: Step, seats: tuple[Seat, ...]) -> None:
 
 
 def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | ms.ExperimenterIdle) -> None:
+    """Records that an experimenting agent has failed, has finished or is idle."""
     study, why = study_of(step.state), m.why[:LONGEST_ERROR]
     if isinstance(m, ms.ExperimenterAbsent):
         step.emit(ev.ExperimenterFailed, agent=m.agent, why=why)
@@ -142,6 +144,7 @@ def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | 
 
 
 def _command(step: Step, m: ms.Message) -> None:
+    """Handles the general commands that a study takes: attach, charge, join and leave. Refuses any other."""
     state = step.state
     match m:
         case ms.Attach():

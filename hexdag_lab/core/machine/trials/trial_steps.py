@@ -34,6 +34,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
 
 
 def _decide_items(step: Step, m: ms.CallsReported) -> int:
+    """Records the progress of a map in a trial. Returns the answer on how many items may start; 0 stops the map."""
     if m.report.of_map is None:
         return 1
     if (id_ := _running_trial(step, m)) is None:
@@ -66,6 +67,7 @@ def _record_ends(step: Step, id_: str, m: ms.CallsReported) -> None:
 
 
 def _decide_calls(step: Step, m: ms.CallsReported) -> list[CallGrant]:
+    """Answers the model calls of a trial. Refuses all if it has ended, or departs from the pass that it rewinds."""
     refusals = [CallGrant("refuse", why=ENDED)] * len(m.report.intents)
     id_ = _running_trial(step, m)
     if id_ is None:
@@ -79,6 +81,10 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> list[CallGrant]:
 
 
 def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
+    """Decides a tool call or question in a trial.
+
+    A rewound pass replays its steps, and fails if it departs from them.
+    """
     id_ = _running_trial(step, m)
     if id_ is None:
         return StepGrant("refuse", why=ENDED)
@@ -100,6 +106,7 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
 
 
 def _record(step: Step, id_: str, node: str, intent: StepIntent, grant: StepGrant, origin: str) -> StepGrant:
+    """Journals a step of a trial once, in the state that `grant` implies, and returns `grant`."""
     version = step.state.trial_records[id_].version
     entry = StepEntry(node, intent, intent.key or intent.id, "running", origin, version=version, at=step.at)
     if grant.question is not None:

@@ -278,6 +278,7 @@ def report(step: Step, m: Any) -> None:
 
 
 def _ended(tried: Tried, m: Any) -> Tried | None:
+    """The record of a trial's node after the message `m` has ended it; None if `m` does not end it."""
     match m:
         case ms.Succeeded():
             done = replace(tried, state=NodeState.SUCCEEDED, result=m.result, preview=m.preview, seconds=m.seconds)

@@ -116,6 +116,7 @@ class LogOdds(Policy):
         return {name: _nearest(weight * 1000, shared[name]) for name, weight in full.items()}
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """Adds up the weights for and against, and decides once the missing ballots cannot change the outcome."""
         if not any(has_vote(seat, electorate, self.voters) for seat in electorate.seats):
             return Opinion(Verdict.NO, "nobody may vote on this")
         weights, needed = self.logits(electorate), self.threshold

@@ -112,6 +112,7 @@ class PersonForRisk(WrappingPolicy):
     policy: Policy
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """The inner policy's opinion, combined with a person's answer if the proposal needs one."""
         opinion = self.policy.evaluate(ballots, electorate, now)
         if not _needs_person(electorate) or opinion.verdict is Verdict.NO:
             return opinion
@@ -232,6 +233,7 @@ def _deadlines(policy: Policy) -> list[Deadline]:
 
 
 def first_answer(ballots: Ballots, people: tuple[str, ...]) -> Opinion:
+    """Lets the earliest answer among `people` decide. It is no if they all abstain, or if there are none."""
     if not people:
         return Opinion(Verdict.NO, "needs the vote of a person, but no person may vote on it")
     answers = [(b.at, name) for name in people if (b := ballots.get(name)) and b.choice in _ANSWERS]
@@ -298,6 +300,7 @@ class Owners(Policy):
         return {f"{node} of {' or '.join(who)}": who for who, node in found.items()}
 
     def _further(self, owners: frozenset[str], ballots: Ballots, electorate: Electorate) -> list[Opinion]:
+        """The opinion on the `more` approvals that are needed besides the owners'; an empty list if none are."""
         if not self.more:
             return []
         others = [s.id for s in electorate.seats if s.id not in owners and has_vote(s, electorate, ORCHESTRATORS)]

@@ -47,6 +47,7 @@ class ToolVote(WrappingPolicy):
         return next((rule for rule in rules_in(self.policy) if isinstance(rule, EarnedTrust)), None)
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """Decides a tool call by its ballots. A deadline can reject it, but never approves it."""
         # Absent voters count as still to come, so only what they could not have changed is decided.
         cast = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.ABSENT}
         cast = _recast(cast, Choice.WAS_DONE, Choice.REJECT)  # either way, the call is not to run
@@ -62,6 +63,7 @@ class ToolVote(WrappingPolicy):
         return self._by_person(cast, electorate, "a deadline approves no call")
 
     def _by_ballots(self, cast: Ballots, absent: list[str], electorate: Electorate, now: float) -> Opinion:
+        """The policy's opinion, ignoring deadlines. If real approvals or objections do not decide, a person must."""
         opinion = self._without_deadline(cast, electorate, now)
         why = f"no vote from {', '.join(absent)}" if absent else electorate.needs_person
         people = [seat.id for seat in electorate.seats if seat.human]
@@ -95,6 +97,7 @@ class ToolVote(WrappingPolicy):
         return self._without_deadline(without, electorate, now).verdict is not Verdict.YES
 
     def _by_deadline(self, cast: Ballots, electorate: Electorate, now: float) -> Opinion | None:
+        """The policy's opinion if a deadline has passed and decides; otherwise None."""
         due = self.deadline(electorate)
         if due is None or now < due:
             return None

@@ -133,6 +133,7 @@ class Supermajority(Policy):
             raise ValueError(f'base must be "all" or "cast", not {self.base!r}')
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """Yes once the share `q` of the weight approves; no once that can no longer happen."""
         c = count(ballots, electorate, self.voters)
         if not c.all:
             return Opinion(Verdict.NO, "nobody may vote on this")
@@ -215,6 +216,7 @@ class Quorum(Policy):
             raise ValueError("a quorum needs voters=, 0 or more, or share=, a share of the weight of at most 1")
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        """No opinion once enough voters have taken part; no if too few are left; pending until then."""
         c = count(ballots, electorate, self.roles)
         if not c.all and (self.voters or self.share):
             return Opinion(Verdict.NO, "nobody may vote on this")

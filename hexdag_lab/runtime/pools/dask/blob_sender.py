@@ -41,6 +41,7 @@ class BlobSender:
         self._begun.clear()
 
     async def _chunk(self, request: ChunkWanted, blobs: Blobs | None) -> BlobChunk:
+        """Reads the requested chunk of a blob. A failure is returned in the chunk, not raised."""
         if blobs is None:
             return BlobChunk(error=f"cannot read blob {request.sha256[:12]}, because this pool has no blob store")
         try:

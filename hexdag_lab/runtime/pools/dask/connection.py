@@ -114,6 +114,7 @@ class DaskConnection:
             await asyncio.to_thread(self._own.stop)
 
     async def _connect(self, timeout: float) -> None:
+        """Connects a Dask client within `timeout` seconds, and subscribes it to our topics."""
         from distributed import Client
 
         client = Client(
@@ -154,6 +155,7 @@ class DaskConnection:
         return nobody_at(self.address, error, ", correct the address, or leave out --pool (pool=) to use this machine")
 
     async def _disconnect(self, timeout: float) -> None:
+        """Stops the probes and closes the Dask client, if there is one."""
         await cancelled(list(self._probes))
         client, self._client = self._client, None
         if client is None:

@@ -83,6 +83,7 @@ class _LineProtocol(asyncio.BufferedProtocol):
         return self._chunk
 
     def buffer_updated(self, size: int) -> None:
+        """Takes bytes from a worker: first checks its token, then passes each complete report to the server."""
         self._received += self._chunk[:size]
         if token := self._missing_token:
             if not secrets.compare_digest(self._received[: len(token)], token):

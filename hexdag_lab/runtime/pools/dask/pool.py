@@ -111,6 +111,7 @@ class DaskPool:
     # -- life
 
     async def open(self, put: Put) -> None:
+        """Connects to the cluster and starts watching it. `put` will receive the pool's reports."""
         self._put = put
         await self._connection.open({self._topic: self._on_report, "all": self._on_worker_event})
         labs_here.add(self._topic)
@@ -123,6 +124,7 @@ class DaskPool:
         self._watching = asyncio.create_task(self._watch())
 
     async def close(self) -> None:
+        """Stops watching, removes what this lab has left on the cluster, and disconnects."""
         if self._watching is not None:
             await cancelled([self._watching, *self._commands.under_way])
         self._up = False
@@ -178,6 +180,7 @@ class DaskPool:
         self._surroundings.set(run, surroundings)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
+        """Sends tasks to Dask in order, or holds them back while the scheduler is unreachable."""
         self._read_code = code
         if not self._up or not self._connection.alive:  # the watcher may not have noticed yet
             for task in tasks:
@@ -209,6 +212,7 @@ class DaskPool:
         return self._table.address(self._holders.choose(kept, idle))
 
     def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred: str = "") -> None:
+        """Submits tasks with equal requirements as one Dask graph, on the `preferred` worker if possible."""
         places = self._table.places(tasks[0])
         if tasks[0].is_shard and tasks[0].avoids and not places:
             for task in tasks:
@@ -279,6 +283,7 @@ class DaskPool:
         self._attempts.release([(run, node, fence) for node, fence in attempts])
 
     async def end(self, run: str, keep: Sequence[tuple[str, int]]) -> None:
+        """Frees all that the pool holds for a run, except the attempts in `keep`, given as (node, fence)."""
         kept = {(run, node, fence) for node, fence in keep}
         self._withdraw([attempt for attempt in self._attempts.of_run(run) if attempt not in kept])
         self._priorities.end(run)
@@ -293,6 +298,7 @@ class DaskPool:
         self._attempts.forget(self._versions.runs, {worker.id for worker in self._table.workers.values()})
 
     async def value(self, run: str, node: str, fence: int) -> Any:
+        """Fetches an attempt's result from the cluster. Raises `NotFinished` if it is no longer there."""
         future = self._attempts.future((run, node, fence))
         if future is None:
             raise NotFinished(f"the result of {node} is no longer in the pool")
@@ -396,6 +402,7 @@ class DaskPool:
         self._attempts.release([*attempts, *waiting])
 
     def _on_worker_event(self, event: tuple[float, Any]) -> None:
+        """Handles Dask's news that a worker has joined or left, and notes the attempts that were lost with it."""
         said = event[1]
         if not isinstance(said, dict) or said.get("action") not in ("add-worker", "remove-worker"):
             return
@@ -458,6 +465,7 @@ class DaskPool:
                 _log.exception("checking the cluster failed, retrying")
 
     def _look_at_futures(self) -> None:
+        """Reports as lost the attempts that Dask has failed, or whose results take too long to recompute."""
         now = time.monotonic()
         for record in list(self._attempts.needed.values()):
             if why := self._failure(record, now):
@@ -504,6 +512,7 @@ class DaskPool:
         return any(is_study(run) or self._versions.is_of_file(run) for run in runs)
 
     async def _look_at_workers(self) -> None:
+        """Polls the scheduler for its workers, and reports changes in their states and in the pool's capacity."""
         async with self._look_lock:
             rows = await self._connection.look()
             self.answered = time.monotonic()

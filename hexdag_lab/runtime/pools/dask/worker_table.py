@@ -91,6 +91,10 @@ class WorkerTable:
         return [*self._gone(before), *self._changed_state(before)]
 
     def _worker(self, address: str, row: Mapping[str, Any], nodes: Nodes, timeout: float) -> Worker:
+        """Builds a `Worker` from the scheduler's row.
+
+        It has failed if it was silent for more than `timeout` seconds.
+        """
         id_, metrics, heard = str(row["name"]), row.get("metrics") or {}, self._heard[address]
         here = tuple(sorted(nodes.get(id_, ())))
         others = self._shared and bool((metrics.get("task_counts") or {}).get("executing"))
@@ -112,6 +116,7 @@ class WorkerTable:
         return sorted((_with(worker, nodes.get(worker.id, ())) for worker in self.workers.values()), key=lambda w: w.id)
 
     def _gone(self, before: Mapping[str, Worker]) -> Iterable[WorkerChange]:
+        """Yields a change for each worker that has disappeared: GONE if it was told to leave, otherwise FAILED."""
         for address, was in before.items():
             if address in self.workers:
                 continue
@@ -127,6 +132,7 @@ class WorkerTable:
             )
 
     def _changed_state(self, before: Mapping[str, Worker]) -> Iterable[WorkerChange]:
+        """Yields a change for each worker with a new state, except between idle and busy, and updates `vacant`."""
         for address, worker in self.workers.items():
             was = before.get(address)
             if was is None:

@@ -89,6 +89,7 @@ class OwnCluster:
             self._start(*self._prepared())
 
     def _start(self, processes: Processes, directory: Path) -> None:
+        """Starts the scheduler on a free local port, and all workers, unless that is done already."""
         if self._scheduler is not None:
             return
         port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads
@@ -271,6 +272,7 @@ def _copied(file: Path, name: str) -> Iterator[None]:
 
 
 def _print(name: str, text: str) -> None:
+    """Writes a worker's output to `sys.stdout` or `sys.stderr`, as `name` says, escaping what it cannot encode."""
     stream = getattr(sys, name)
     if not shown(stream):
         return

@@ -79,6 +79,7 @@ class Preloader:
             time.sleep(EAGER_INTERVAL if time.monotonic() < eager_until else INTERVAL)
 
     def _import_all(self, wanted: Wanted) -> None:
+        """Imports the wanted libraries one by one, ignoring errors, for as long as that is allowed."""
         steps: dict[str, Callable[[], None]] = {"IPython shell": _prepare_cells} if wanted.in_notebook else {}
         steps |= {name: partial(_import, name, file) for name, file in wanted.modules.items()}
         for name, step in steps.items():

@@ -37,6 +37,7 @@ PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 
 
 def main() -> None:
+    """Imports Dask and the libraries, then reads requests: forks a process for each, or becomes the first itself."""
     directory, mode = sys.argv[1:3]
     gc.disable()  # imports make many objects and little garbage
     _import_dask(directory)
@@ -84,6 +85,7 @@ def _lines(parent: int) -> Iterator[bytes]:
 
 
 def _become(options: dict[str, Any], directory: str, parent: int) -> None:
+    """Turns this process into a scheduler or a worker, which ends when its parent does."""
     from hexdag_lab.worker.dask import internals
     from hexdag_lab.worker.process.system_memory import be_killed_first
 
@@ -155,6 +157,7 @@ def _end_of(parent: int) -> None:
 
 
 def _import_dask(directory: str) -> None:
+    """Imports and configures Dask, with a faster YAML loader for the time being."""
     import yaml
 
     slow_load = yaml.safe_load  # Dask reads its defaults with it, which takes a tenth of its import
@@ -178,6 +181,7 @@ def _import_rest(*, for_notebook: bool) -> None:
 
 
 def _settings(directory: str) -> None:
+    """Sets Dask's configuration for the lab's own cluster."""
     import dask
 
     dask.config.set(
@@ -196,6 +200,7 @@ def _settings(directory: str) -> None:
 
 
 async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -> None:
+    """Runs a Dask scheduler with the lab's plugins until it is closed."""
     from distributed import Scheduler
     from distributed.diagnostics.plugin import SchedulerPlugin
 
@@ -241,6 +246,7 @@ async def _worker(
     groups: list[str],
     directory: str,
 ) -> None:
+    """Runs a Dask worker until it is closed, and preloads libraries while it is idle."""
     from distributed import Worker
 
     from hexdag_lab.worker.dask.lab_worker import LabWorker

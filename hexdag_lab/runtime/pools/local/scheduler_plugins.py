@@ -78,6 +78,7 @@ class MemoryGuard(SchedulerPlugin):
             self._unexplained.popleft()
 
     def log_event(self, topic: str, msg: Any) -> None:
+        """If a removed worker was killed for lack of memory, records that, so that its tasks can be told why."""
         if topic != "all" or not isinstance(msg, dict) or msg.get("action") != "remove-worker":
             return
         address, keys = msg["worker"], frozenset(msg["processing-tasks"])

@@ -110,6 +110,7 @@ class Federation:
     # -- life
 
     async def open(self, put: Put) -> None:
+        """Opens the pools of all regions, reports their joint capacity, and starts watching them."""
         self._put, self._loop = put, asyncio.get_running_loop()
         try:
             await opened(self._members.values(), lambda member: partial(self._on_message, member))
@@ -292,6 +293,7 @@ class Federation:
         return task._replace(inputs=found, requires=needs, worker=worker, leaves=leaves, avoids=avoids)
 
     def _input(self, task: Task, wanted: Input, region: str) -> Input | None:
+        """The input as `region` can read it; None if the task must wait, as for a copy from another region."""
         if not wanted.from_pool:
             return wanted
         attempt = (task.run, wanted.up, wanted.fence)
@@ -349,6 +351,7 @@ class Federation:
             self._loop.call_soon_threadsafe(self._handle, member, run, message)
 
     def _handle(self, member: RegionPool, run: str, message: Any) -> None:
+        """Passes a region's message on to the controller, and updates what is known of that region's load."""
         if isinstance(message, PoolChanged):
             member.offer = message
             if not message.slots:

@@ -30,6 +30,7 @@ class ContentReader:
         self._latest_parts: tuple[PromptPart, ...] = ()
 
     def read(self, texts: CallTexts) -> CallContent:
+        """Parses a call's stored request and response. Of a request that extends the last one, parses only the rest."""
         api_format = format_of(texts.path)
         if api_format is None or api_format.operation == "embeddings":
             return CallContent(ModelAnswer(), is_embedding=api_format is not None)

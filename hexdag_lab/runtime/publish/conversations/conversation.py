@@ -155,6 +155,8 @@ def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str
 
 
 def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tuple[str, int]]:
+    """Yields the texts that show a turn in a terminal, each with the most lines that it may take."""
+
     def folded(text: str) -> str:
         return text if full else shortened(" ".join(text.split()), room)
 

@@ -123,6 +123,7 @@ class ConversationReader:
         return self._calls[call][0]
 
     def _transcribe(self, view: RunView) -> None:
+        """Rebuilds the transcript from the steps, if they have changed since the last time."""
         read_steps: list[tuple[object, ...]] = [(one.id, one.state, one.why_no_text, one.cost) for one in self.steps]
         if read_steps == self._read_steps:
             return
@@ -158,6 +159,7 @@ class ConversationReader:
         return step.id in self.values
 
     def _notes(self) -> tuple[str, ...]:
+        """The remarks to show with the conversation: hidden text, a dry run or a reused result."""
         # The reason why a text cannot be read names its blob, so one of each kind is enough.
         reasons = {step.why_no_text.partition(":")[0]: step.why_no_text for step in self.steps if step.why_no_text}
         notes = [f"Some text is not shown: {why}" for why in reasons.values()]
@@ -170,6 +172,7 @@ class ConversationReader:
         return tuple(notes)
 
     def _outcome(self, view: RunView, key: str | None, positions: dict[str, int]) -> tuple[str, str]:
+        """The result and the error of the node, or of its item `key`, as texts; both are empty while it runs."""
         row = None if key is None else self._items.rows.get(positions.get(key, -1))
         if row is not None and row.state != "running":
             return row.result, row.error

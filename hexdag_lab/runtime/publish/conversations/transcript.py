@@ -95,6 +95,9 @@ class Transcript:
     # -- calls of models
 
     def add_call(self, index: int, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
+        """Adds the turns of one model call: the new messages of its prompt, its answer, and the tools
+        that it asks for.
+        """
         self.totals = self.totals.plus(receipt)
         thinking, text = _split_thinking(content.answer.text)
         turn = ConversationTurn(role="model", text=text, thinking=content.answer.thinking or thinking)
@@ -127,6 +130,7 @@ class Transcript:
             self._not_run.append(number)
 
     def _change_speaker(self, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
+        """Adds a heading turn if the model or the system prompt changes, and counts the call for that speaker."""
         is_unsaid = not content.system and (content.has_stored_history or step.why_no_text)
         system = self._speaker[1] if is_unsaid else content.system
         key, before = (step.name, system), self._speaker
@@ -146,6 +150,7 @@ class Transcript:
         speaker.first_turn.notes = [step.name, str(speaker.totals)]
 
     def _read_prompt(self, parts: Sequence[PromptPart], prompt: _Prompt) -> None:
+        """Matches the messages of a request with the turns so far, and adds a turn for each new one."""
         end_of_history = max((at for at, part in enumerate(parts) if part.role in _OF_MODEL), default=-1)
         known = len(self._turns)
         for at, part in enumerate(parts):
@@ -179,6 +184,7 @@ class Transcript:
         return next((number for number in reversed(numbers) if number not in prompt.messages), None)
 
     def _add_from_prompt(self, part: PromptPart, depth: int) -> int:
+        """Adds a turn for a message that is known only from a prompt, and returns its number."""
         if part.role == "tool_call":
             number = self._add_tool_call(part, depth)
             self._turns[number].notes.append(FROM_PROMPT)
@@ -244,6 +250,7 @@ class Transcript:
         return None
 
     def add_tool(self, index: int, step: RecordedStep, result: str | None, *, is_preview: bool = False) -> None:
+        """Adds a tool call that has run, merged with the model's request for it if there was one."""
         number = self._asked_for(step)
         if number is None:
             number = self._add(ConversationTurn(role="tool", name=step.name))
@@ -292,6 +299,7 @@ class Transcript:
 
 
 def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
+    """Copies a step's identity and state into `turn`, with notes such as "approved by" or "replayed"."""
     turn.step, turn.step_id, turn.depth = index, step.id, step.depth
     turn.began, turn.ended, turn.waited, turn.cost = step.began, step.ended, step.waited, step.cost
     turn.error = step.error or ""

@@ -37,6 +37,7 @@ class SecretGlobals:
                     self._add(hint, names.get(hint.variable))
 
     def _add(self, hint: _Hint, value: Any) -> None:
+        """Records the value of a hinted variable as a secret, if it is one."""
         if hint.field:
             value = value.get(hint.field) if type(value) is dict else getattr_static(value, hint.field, None)
         if type(value) is str and value and is_named_secret(hint.label, value):
@@ -79,6 +80,7 @@ class _Hint(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def _hints_in(statement: PastStatement) -> tuple[_Hint, ...]:
+    """Finds the variables of a statement that may hold a secret, each with a name that may suggest so."""
     hints = []
     for node in run_at_once(statement.tree):
         match node:

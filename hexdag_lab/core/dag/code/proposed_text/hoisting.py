@@ -52,6 +52,7 @@ def with_imports_on_top(source: str, known: Mapping[GlobalName, Definition], nod
 def _is_movable(
     statement: ast.stmt, source: str, known: Mapping[GlobalName, Definition], nodes: Collection[str]
 ) -> bool:
+    """Whether an import can move to the top of the text without losing a comment or clashing with another name."""
     assert isinstance(statement, ImportStatement)
     own_lines = "".join(lines_of(source)[statement.lineno - 1 : statement.end_lineno])
     if own_lines.strip() != ast.get_source_segment(source, statement) or "#" in own_lines:

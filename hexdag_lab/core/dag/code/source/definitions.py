@@ -170,6 +170,7 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
 
 
 def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> NodeSource:
+    """Decodes a stored `NodeSource`, whose row refers to the shared `definitions` by index."""
     module, call, indexes, options, uses, *more = row
     held, tools = more or ((), ())
     return NodeSource(

@@ -73,6 +73,7 @@ def _is_shown_by_parts(value: Any, writer: SourceWriter) -> bool:
 
 
 def _parts_of(holder: Any, writer: SourceWriter) -> list[_Part]:
+    """The values directly inside a function, class, container or object; none if reading them raises."""
     with suppress(Exception):  # a user's object may raise anything
         is_users = writer.is_users(holder)
         if isinstance(holder, FunctionType):

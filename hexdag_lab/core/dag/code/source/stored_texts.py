@@ -40,6 +40,7 @@ class _StoredTexts:
         return _only([_marked(source, part) for part in named if (source := class_in(part.text, cls.__name__))])
 
     def _function(self, code: CodeType) -> DefinitionSource | None:
+        """The stored source that compiles to `code`, or failing that to similar code; None unless there is just one."""
         alike: list[DefinitionSource] = []
         equal: list[DefinitionSource] = []
         for part in self._definitions:

@@ -45,6 +45,7 @@ def past_cells(names: dict[str, Any]) -> list[PastCell] | None:
 
 
 def _unlisted_cells(shell: Any, listed: list[PastCell]) -> Iterator[PastCell]:
+    """Yields the cells that IPython has compiled, but that are missing from its history `listed`."""
     latest_count = shell.execution_count
     if f"_i{latest_count}" not in shell.user_ns:  # releases differ in whether the running cell is counted yet
         latest_count -= 1

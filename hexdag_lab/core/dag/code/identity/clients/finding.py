@@ -112,6 +112,7 @@ class _ClientFinder:
         return {id_ for names in _own_namespaces() if names.get("__name__") != "__main__" for id_ in _ids_near(names)}
 
     def find(self, value: Any, reading: Reading) -> FoundObjects:
+        """How a worker can rebuild `value`, or why it cannot; None if the value is simply pickled."""
         client = self._find_client(value, reading)
         if client is not None or not is_instance(value):
             return client
@@ -133,6 +134,7 @@ class _ClientFinder:
         return needs_rebuilding(value, reading, lambda part: isinstance(self.find(part, reading), ClientRecipe))
 
     def _as_other(self, value: Any, copied: Collection[str]) -> FoundObjects:
+        """The recipe for an unpicklable object that is no model client, or why it has none; None to use pickle."""
         places = self._nearest_places(value)
         if not places:
             return None
@@ -188,6 +190,7 @@ class _ClientFinder:
         return pickled_parts(value, reading, lambda part: self._has_recipe(part, reading)) is None
 
     def _as_holder(self, value: Any, reading: Reading, refusal: Unbuildable | None) -> FoundObjects:
+        """The recipe for an object that contains a client, if a global of `__main__` holds it; otherwise `refusal`."""
         if self._frees_embeddings(value, reading):
             return None
         places = self._nearest_places(value)
@@ -217,6 +220,7 @@ class _ClientFinder:
         return True
 
     def _search(self, client: Any) -> ClientRecipe | Unbuildable:
+        """The recipe for `client`, starting from the nearest global that holds it, or why it cannot be rebuilt."""
         places = self._nearest_places(client)
         if not places:
             return Unbuildable(type(client).__name__, NO_VARIABLE)
@@ -375,6 +379,7 @@ def _parts_of(value: Any, depth: int) -> Iterator[tuple[str, Any]]:
 
 
 def _items_of(value: Any) -> Iterator[tuple[str, Any]]:
+    """Yields what `value` contains, each part with the code that accesses it, such as `[0]` or `.client`."""
     kind = type(value)
     if kind is dict:
         items = list(islice(value.items(), _MAX_ITEMS))

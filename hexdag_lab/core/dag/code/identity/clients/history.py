@@ -170,6 +170,7 @@ class StatementHistory:
         return not is_import and not self._bindings.keys().isdisjoint(statement.binds | statement.changed_names)
 
     def _executed(self) -> Iterator[PastStatement]:
+        """Yields the top-level statements that have run, in order, and sets `running` to the current one."""
         file, line = _running_line(self.names)
         cells = past_cells(self.names)
         if cells is None:

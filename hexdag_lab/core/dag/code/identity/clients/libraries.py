@@ -119,6 +119,7 @@ def held_by(client: Any) -> Iterator[Any]:
 
 
 def _attributes_of(value: Any, *, enters_any_library: bool) -> list[Any]:
+    """The items or attribute values of `value` that may be searched for a client."""
     kind = type(value)
     if issubclass(kind, dict):
         return list(islice(dict.values(value), MAX_PARTS))

@@ -152,6 +152,7 @@ class _Slice:
             self._check_unchanged(name, history.running)
 
     def _keep(self, index: int) -> None:
+        """Adds the statement at `index` to the slice, with all that it reads. Raises if it cannot run again."""
         if index in self._kept:
             return
         self._kept.add(index)
@@ -262,6 +263,7 @@ class _Slice:
             self._is_shared &= nested.is_shared
 
     def _need_value(self, name: str, index: int, at: int) -> None:
+        """Adds the variable `name` to the slice: its present value if that will do, or else its statements."""
         history = self._history
         statement = history.statements[index]
         value = self._names.get(name)

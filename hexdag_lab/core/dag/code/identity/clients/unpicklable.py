@@ -53,6 +53,7 @@ def _is_open(part: Any) -> bool:
 
 
 def _unpicklable_parts(value: Any, reading: Reading, has_recipe: Callable[[Any], bool]) -> Iterator[Any]:
+    """Yields the parts of `value` that cannot be pickled and have no recipe; for a connection, its pool."""
     seen = {id(value)}
     parts: list[tuple[Any, Any]] = [(value, None)]
     for part, outer_pool in islice(parts, MAX_PARTS):  # grows during the loop
