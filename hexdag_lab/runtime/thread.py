@@ -64,7 +64,6 @@ class LoopThread:
         self._thread.start()
 
     def _main(self) -> None:
-        """Runs the event loop until it is stopped, then cancels the remaining tasks and closes it."""
         asyncio.set_event_loop(self.loop)
         self.loop.run_forever()
         with self._lock:
@@ -160,7 +159,6 @@ async def on_thread(call: Callable[[], T], name: str) -> T:
             result.set_result(value)
 
     def run() -> None:
-        """Makes the call, and hands its value or its error back to the event loop."""
         value, failed = None, None
         try:
             value = call()

@@ -214,7 +214,6 @@ def _scalar(value: Any) -> Any:
 
 
 def _one_of(checks: list[Converter], optional: bool) -> Converter:
-    """Builds the check of a union: the first of `checks` that accepts the value wins."""
 
     def check(value: Any) -> Any:
         if value is None and optional:
@@ -231,7 +230,6 @@ def _one_of(checks: list[Converter], optional: bool) -> Converter:
 
 
 def _tuple_of(checks: list[Converter], any_length: bool) -> Converter:
-    """Builds the check of a tuple: one check for each position, or one for all items if `any_length`."""
 
     def check(value: Any) -> Any:
         if not isinstance(value, tuple | list) or not (any_length or len(value) == len(checks)):

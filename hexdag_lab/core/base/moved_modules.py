@@ -381,7 +381,6 @@ class _Finder:
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """The import spec that makes an old module name an alias of the new one; None for any other name."""
         if not fullname.startswith(_HOME):
             return None
         name = fullname.removeprefix(_HOME)

@@ -33,7 +33,6 @@ def stack_from(innermost: FrameType | None) -> list[FrameType]:
 
 
 def _without_collection(read: Callable[[], T]) -> T:
-    """Calls `read` while the garbage collector is off."""
     # `map` makes its calls without bytecode between them, so no other thread can enable the collector too early.
     steps: list[Callable[[], Any]] = [gc.isenabled, gc.disable, read]
     results: list[Any] = []

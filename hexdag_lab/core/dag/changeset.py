@@ -527,7 +527,6 @@ def _names(changeset: Changeset) -> tuple[str, ...]:
 
 
 def _to_data(changeset: Changeset) -> dict[str, Any]:
-    """Encodes a changeset as JSON-able data. Its nodes share one table of source texts."""
     sources = SourceTable()
     data = {
         "base": changeset.base.hex(),

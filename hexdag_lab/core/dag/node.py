@@ -166,7 +166,6 @@ class NodeSpec:
             put(self, "inputs", self._checked_inputs())
 
     def _checked_inputs(self) -> FrozenDict[str]:
-        """Checks that `inputs` maps parameters of the function to names, and returns it in canonical form."""
         given: Any = self.inputs  # it is checked here
         if not isinstance(given, Mapping) or not all(isinstance(name, str) for name in given.values()):
             example = "{'text': 'draft'}"

@@ -37,7 +37,6 @@ def source_parameters(entry: Entry, source: str) -> list[str]:
 @last_answer_to_all  # each report asks many times, and `lru_cache` compares graphs by their digests
 @lru_cache(maxsize=64)
 def split_graph(dag: Dag, source: str) -> QueueGraph:
-    """Splits a queue's graph into the stages, which are downstream of `source`, and the nodes that all cases share."""
     if source in dag:
         below = dag.below(source)
     else:

@@ -280,7 +280,6 @@ def _result_held(state: RunState, e: ev.ResultHeld) -> RunState:
 
 
 def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
-    """Stores a node's result, and makes ready the downstream nodes that waited only for it."""
     rec = state.nodes[e.node]
     paid = {} if rec.begun else charge(state, e.node, rec)  # the report of its start was lost
     done = rec._replace(
@@ -352,7 +351,6 @@ def _retry_due(state: RunState, e: ev.RetryDue) -> RunState:
 
 
 def _node_failed(state: RunState, e: ev.NodeFailed) -> RunState:
-    """Marks a node as failed. If it has `may_fail`, its downstream nodes stop waiting for it."""
     rec = state.nodes[e.node]
     failed = rec._replace(
         state=NodeState.FAILED, submitted=False, failure=e.failure, seconds=e.seconds, why=str(e.failure),
@@ -379,7 +377,6 @@ def _node_skipped(state: RunState, e: ev.NodeSkipped) -> RunState:
 
 
 def _nodes_skipped(state: RunState, e: ev.NodesSkipped) -> RunState:
-    """Marks the unsettled nodes among `e.nodes` as skipped, each with the input that it lacks."""
     nodes, left = state.nodes, state.left
     for name in e.nodes:  # wave by wave; most of them are skipped already, because an upstream was
         rec = nodes[name]
@@ -392,7 +389,6 @@ def _nodes_skipped(state: RunState, e: ev.NodesSkipped) -> RunState:
 
 
 def _nodes_blocked(state: RunState, e: ev.NodesBlocked) -> RunState:
-    """Marks `e.nodes` as blocked by the failure of the upstream `e.node`."""
     nodes, outstanding = state.nodes, state.outstanding
     for name in e.nodes:
         rec = nodes[name]
@@ -457,7 +453,6 @@ def _with_question(state: RunState, question: Question) -> RunState:
 
 
 def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
-    """Adds a trial of a proposal, in which each node waits under a fence of its own."""
     state = signature_used(state, e.by, e.proof)
     waiting = {name: Tried(NodeState.WAITING, fence_for_trial(e.seq, place)) for place, name in enumerate(e.nodes)}
     trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
@@ -471,7 +466,6 @@ def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
 
 
 def _node_tried(state: RunState, e: ev.NodeTried) -> RunState:
-    """Updates one node of a trial, and charges the run when that node starts."""
     trial = state.trials[e.proposal]
     trial = replace(trial, nodes=FrozenDict({**trial.nodes, e.node: e.tried}))
     if e.tried.state is NodeState.RUNNING:  # it counts on the budget as any attempt does

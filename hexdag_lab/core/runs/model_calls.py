@@ -88,7 +88,6 @@ class Models:
 
 
 def _check_prices(given: object) -> FrozenDict[tuple[Fraction, Fraction]]:
-    """Validates the `prices=` of `Models`, and returns each pair of prices as exact fractions."""
     example = 'as in prices={"llama": (0.1, 0.4)}'
     if not isinstance(given, Mapping):
         raise SchemaError(f"Models: prices must be a dict, {example}, not {brief(given)}")

@@ -158,7 +158,6 @@ def _approval_notices(state: RunState, now: float, since: float) -> Iterator[Not
 
 
 def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice:
-    """The warning to `person` that a proposal changes which tool calls need their vote."""
     id_ = f"{proposal.id}/{person}/{APPROVALS}"
     tools = listed([change.tool for change in proposal.approval_changes], most=MOST_NAMES)
     verb = "has changed" if proposal.state is ProposalState.APPLIED else "would change"
@@ -290,7 +289,6 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
 
 
 def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat) -> Notice:
-    """The notice that asks or reminds `seat` to answer a question."""
     id_ = f"{question.id}/{seat.id}/{told}/{question.number}"
     body = {
         "schema": 1, "id": id_, "type": told.value, "person": seat.id, "run": state.run, "question": question.id,
@@ -338,7 +336,6 @@ def _study_ended(state: RunState, study: StudyState) -> Notice:
 def _of_study(
     state: RunState, study: StudyState, kind: NoticeKind, summary: str, reason: str, suffix: str = ""
 ) -> Notice:
-    """A notice about a study for its owner."""
     id_ = f"{state.run}/{kind}{suffix}"
     body = {
         "schema": 1,

@@ -117,7 +117,6 @@ class Webhook:
             raise NotDelivered(f"{self.host} answered {status}", again=status >= 500 or status in LATER)
 
     async def _status(self, body: bytes) -> int:
-        """Signs and POSTs `body`, and returns the HTTP status."""
         import httpx
 
         now = int(time.time())

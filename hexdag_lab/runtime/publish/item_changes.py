@@ -129,7 +129,6 @@ class ItemChanges:
         return [key for position, key in enumerate(self._before.keys) if position not in kept]
 
     def to_pandas(self) -> Any:
-        """A DataFrame of the changed items, with the columns item, before and after."""
         changed = self.changed
         items = self._after.items() if changed else []
         columns = {

@@ -262,7 +262,6 @@ def _results_of(call: ModelCall, later: Sequence[RecordedStep]) -> list[str]:
 
 
 def _model_step(call: ModelCall) -> RecordedStep:
-    """The `RecordedStep` of a model call."""
     return RecordedStep(
         node=call.node or "",
         item=call.item,
@@ -284,7 +283,6 @@ def _model_step(call: ModelCall) -> RecordedStep:
 
 
 def _question_step(question: Question, why_no_text: str) -> RecordedStep:
-    """The `RecordedStep` of a question, without its text and answer if `why_no_text` is set."""
     ask = question.ask
     waited = (question.answered_at or question.at) - question.at
     step = RecordedStep(

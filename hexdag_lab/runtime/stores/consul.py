@@ -178,7 +178,6 @@ class ConsulStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        """Commits in one Consul transaction, and retries if another process has appended to a stream first."""
         ops = []
         if fence is not None:
             gone = CommitRefused("fence", fence.name)
@@ -320,7 +319,6 @@ class ConsulStore(ServerStore):
         return token
 
     async def _new_session(self, owner: str, ttl: float) -> str:
-        """Creates a Consul session and returns its id. If Consul refuses `ttl`, uses `SHORTEST` instead."""
         said: dict[str, Any] = {"Name": owner, "TTL": f"{ttl:g}s", "Behavior": "release", "LockDelay": "0s"}
         said |= {"Checks": [], "NodeChecks": []}  # only its time to live ends it
         response = await self._ask("PUT", "/v1/session/create", said, fine=(200, 400, 500))

@@ -77,7 +77,6 @@ class EtcdStore(ServerStore):
         self._heads: dict[str, tuple[int, int]] = {}  # stream -> last known seq, and its revision
 
     async def _connect(self) -> None:
-        """Checks etcd's version, logs in, and finds out whether the cluster can fail over."""
         self._members = self._members or Members(self._address.hosts, self._address.scheme == "etcds")
         version = self._json(await self._members.ask("GET", "/version")).get("etcdserver", "?")
         if version in UNSAFE:
@@ -186,7 +185,6 @@ class EtcdStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        """Commits in one etcd transaction, and retries if another process has appended to a stream first."""
         expected = [] if fence is None else [(self._lease(fence.name), fence.token, CommitRefused("fence", fence.name))]
         expected += [(self._kv(key), rev, CommitRefused("guard", key)) for key, rev in guards.items()]
         writes = [

@@ -214,7 +214,6 @@ class RedisStore(ServerStore):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        """Runs the commit as one Lua script. Returns the new revision, or the guard or fence that has refused it."""
         said: list[bytes | str | int] = [self._lab]
         said += [fence.name, fence.token] if fence is not None else ["", ""]
         said += [len(guards), *(part for guard in guards.items() for part in guard)]

@@ -182,7 +182,6 @@ class SqliteFile:
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        """Writes keys and appends rows in one transaction, if the guards and the fence hold. Returns the revision."""
         with self._writing() as db:
             refused = self._refusal(db, guards, fence)
             if refused is not None:

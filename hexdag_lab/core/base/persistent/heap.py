@@ -56,7 +56,6 @@ def items(heap: Heap) -> Iterator[str]:
 
 
 def _merge(a: Heap, b: Heap) -> Heap:
-    """Returns a heap with the items of both heaps, and changes neither."""
     # Walks down the two right spines, at most log2(r + 1) long each, then rebuilds upwards: no recursion.
     spine: list[HeapNode] = []
     while a is not None and b is not None:

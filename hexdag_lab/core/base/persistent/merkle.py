@@ -155,7 +155,6 @@ class MerkleMap(Mapping[str, V]):
         return _diff(self._root, other._root)
 
     def _leaf(self, key: object) -> _Leaf | None:
-        """Walks down the trie to the leaf of `key`; None if the map lacks that key."""
         if not isinstance(key, str):
             return None
         node = self._trie or self._root

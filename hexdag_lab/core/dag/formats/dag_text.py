@@ -227,7 +227,6 @@ def _text(source: object) -> str:
 
 
 def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:
-    """Parses a graph from JSON. Invalid JSON, duplicate keys and numbers that are not finite are errors."""
     ambiguous: list[Written] = []  # numbers that Python writes in another way, such as 3.10, which may be a version
 
     def number(text: str) -> Any:

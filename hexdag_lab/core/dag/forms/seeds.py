@@ -196,7 +196,6 @@ class _WithoutSeeds(ast.NodeTransformer):
         self._variables = variables
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        """Removes the seed arguments of a call, and turns `dict(…)` into a dict literal so that both compare equal."""
         if _seeds_a_generator(node):
             node.args = []
         elif node.args and isinstance(node.args[0], ast.Constant) and is_seed(node.args[0].value):
@@ -251,7 +250,6 @@ class _WithoutSeeds(ast.NodeTransformer):
         return node if node.names else None
 
     def visit_Expr(self, node: ast.Expr) -> ast.AST | None:
-        """Drops a statement that is only a docstring or only sets a seed."""
         self.generic_visit(node)
         match node.value:
             case ast.Constant():  # a docstring

@@ -24,7 +24,6 @@ def _began(state: RunState, e: TurnBegan) -> RunState:
 
 
 def _ended(state: RunState, e: TurnEnded) -> RunState:
-    """Closes an agent's turn, points its other open turns at its new proposal, and notes whether it failed."""
 
     def after(turn: AgentTurn) -> AgentTurn:
         if turn.id == e.turn:

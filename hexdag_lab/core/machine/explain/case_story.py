@@ -39,7 +39,6 @@ CaseEvent = (
 
 
 def about_cases(event: CaseEvent) -> str:
-    """The sentence for an event of a queue; empty for a routine one."""
     match event:
         case ev.QueueTermsSet():
             return f"{event.by} changed the options of the queue"
@@ -67,7 +66,6 @@ def about_cases(event: CaseEvent) -> str:
 
 
 def _about_message(event: CaseEvent) -> str:
-    """The sentence for an event about a case's messages; empty for any other event."""
     match event:
         case ev.CaseListens():
             return f"case {event.key} waits for a message"

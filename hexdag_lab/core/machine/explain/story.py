@@ -113,7 +113,6 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
 
 
 def _about_shard(event: ev.ShardChanged) -> str:
-    """The sentence for a map's shard that has started, was lost or cannot run; empty for other changes."""
     match event.change:
         case "started":
             return f"{event.node} uses worker {event.worker}"
@@ -134,7 +133,6 @@ def _about_lost_call(event: ev.ModelCalled) -> str:
 
 
 def _concerns(event: ev.AnyEvent, node: str) -> bool:
-    """Whether `event` belongs in the history of `node`."""
     match event:
         case ev.RunStarted():
             return node in event.dag
@@ -159,7 +157,6 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
 
 
 def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
-    """The sentence for an event about a whole run or study."""
     match event:
         case ev.RunStarted():
             return f"run {marked(event.run, event.dry_run)} started by {event.by}"
@@ -284,7 +281,6 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
 
 
 def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
-    """The sentence for an event about one node."""
     name = event.node
     match event:
         case ev.NodeStarted():
@@ -367,7 +363,6 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
 
 
 def _about_proposal(event: ev.AnyEvent) -> str:
-    """The sentence for an event about a proposal, a ballot or a new version."""
     match event:
         case ev.ProposalMade() if (proposal := event.proposal).renews:
             return f"{proposal.renews} of {proposal.proposer} is renewed as {proposal.id}: {proposal.summary}"

@@ -23,7 +23,6 @@ _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
 def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
-    """Adds a new proposal to the run's open ones, and to the indexes by number, tool call and deadline."""
     proposal = e.proposal
     state = signature_used(state, proposal.by, proposal.proof)
     if proposal.changes_graph:
@@ -45,9 +44,6 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
     """Builds the event handler that moves a proposal into the state `to`."""
 
     def move(state: RunState, e: ev._Moved) -> RunState:
-        """Stores the proposal's new state with the details of the event, and closes the proposal if that state is
-        final.
-        """
         changes: dict[str, Any] = {"state": to, "why": e.why}
         if to in TERMINAL:
             changes |= {"decided_at": e.at, "decided_by": e.by}
@@ -89,7 +85,6 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
 
 
 def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
-    """Records a ballot in place of the voter's earlier one."""
     old = state.proposals[e.proposal]
     state = voted(signature_used(state, e.ballot.voter, e.ballot.proof), e.ballot, is_on_call=old.call is not None)
     others = [ballot for ballot in old.ballots if ballot.voter != e.ballot.voter]

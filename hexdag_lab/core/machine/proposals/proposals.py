@@ -60,7 +60,6 @@ HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
 
 
 def propose(step: Step, m: ms.Propose) -> None:
-    """Validates a new proposal, runs its checks and opens its vote. Replies with its id, or with a refusal."""
     state = step.state
     seat = _may(state, m.by, "propose")
     if isinstance(m.steers, End) and (barred := may_steer(state, m.by)) is not None:
@@ -303,7 +302,6 @@ def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
 
 
 def cast_ballot(step: Step, m: ms.CastBallot) -> None:
-    """Counts a ballot if it is valid and its proposal still takes it. Replies with True, or with a refusal."""
     state = step.state
     seat = _may(state, m.by, "vote")
     if isinstance(seat, Refused):
@@ -570,7 +568,6 @@ def _silent(step: Step, proposal: Proposal, electorate: Electorate, at: float) -
 
 
 def withdraw(step: Step, m: ms.Withdraw) -> None:
-    """Ends an open proposal at the request of its author or of the run's owner."""
     _settle_late(step, m.proposal, step.at)
     proposal = step.state.proposals.get(m.proposal)
     if proposal is None:

@@ -39,7 +39,6 @@ def why_unreachable(state: RunState, keys: Iterable[str] = ()) -> Refused | None
 
 
 def set_terms(step: Step, m: ms.SetQueueTerms) -> None:
-    """Changes the options of a queue. The source of its cases cannot change."""
     if (refused := refusal_for(step.state, m.by)) is not None:
         return step.reply(refused)
     terms = queue_of(step.state).terms
@@ -112,7 +111,6 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
 
 
 def retry(step: Step, m: ms.RetryCases) -> None:
-    """Retries the named cases, or all failed ones. If one of them cannot be retried, none is."""
     if (refused := refusal_for(step.state, m.by, m.keys or ())) is not None:
         return step.reply(refused)
     queue = queue_of(step.state)

@@ -32,7 +32,6 @@ def _with_cases(state: RunState, cases: Iterable[CaseRecord]) -> RunState:
 
 
 def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
-    """Adds new cases to the queue and to their groups, updates known ones, and flags those whose value has changed."""
     queue = queue_of(state)
     rows = []
     new = list[str]()
@@ -145,7 +144,6 @@ def _cases_checked(state: RunState, e: ev.CasesChecked) -> RunState:
 
 
 def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
-    """Adds, updates or removes a walker in the queue's table."""
     queue = queue_of(state)
     walker = queue.walkers.get(str(e.fence)) or Walker(e.fence, e.version, e.at)
     match e.change:

@@ -17,7 +17,6 @@ from .table import is_source, queue_of
 
 
 def request(step: Step, m: ms.Poll) -> None:
-    """Polls the queue's source now, or once more after the poll that is running."""
     if (refused := refusal_for(step.state, m.by)) is not None:
         return step.reply(refused)
     queue = queue_of(step.state)

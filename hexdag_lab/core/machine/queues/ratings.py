@@ -27,7 +27,6 @@ def may_rate(state: RunState, name: str) -> bool:
 
 
 def rate(step: Step, m: ms.RateCase) -> None:
-    """Sets or removes a person's rating of a case."""
     state = step.state
     refused = why_unreachable(state, [m.key]) or _why_not_rated(state, m) or signatures.refused(state, m, step.at)
     if refused is not None:
@@ -40,7 +39,6 @@ def rate(step: Step, m: ms.RateCase) -> None:
 
 
 def _why_not_rated(state: RunState, m: ms.RateCase) -> Refused | None:
-    """Why a rating is refused; None if it is valid."""
     if not may_rate(state, m.by):
         text = f"only a person who is no observer can rate a case, not {m.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")

@@ -61,7 +61,6 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
 
 
 def _why_not_retried(state: RunState, case: CaseRecord) -> str:
-    """Why a case cannot be retried; empty if it can."""
     if case.state in ("failed", "listening"):
         return ""
     if case.state != "cancelled":

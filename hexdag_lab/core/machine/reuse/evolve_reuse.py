@@ -79,7 +79,6 @@ def results_missed(state: RunState, e: ev.ResultsMissed) -> RunState:
 
 
 def node_reused(state: RunState, e: ev.NodeReused) -> RunState:
-    """Marks a node as succeeded with a cached result, and updates the nodes downstream."""
     done = state.nodes[e.node]._replace(
         state=NodeState.SUCCEEDED, result=e.made.result, seconds=e.made.seconds, why="", failure=None, saved=None,
         waits_for="", version=e.version, worker="", stale="", set_by="", preview=e.made.preview,

@@ -201,7 +201,6 @@ def _actions_inherited(state: RunState, e: ev.ActionsInherited) -> RunState:
 
 
 def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
-    """Stores the outcome of a step. A finished action also resets the node's count of lost attempts."""
     entry = replace(state.steps.entries[e.step], state=e.outcome.state, outcome=e.outcome)
     steps = state.steps.with_entry(entry)
     if entry.may_have_acted:

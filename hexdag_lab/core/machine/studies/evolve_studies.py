@@ -20,7 +20,6 @@ from .state import StudyState
 
 
 def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
-    """Creates the state of a study, with the baseline as its first experiment."""
     baseline = ExperimentRecord(
         BASELINE,
         e.by,
@@ -121,7 +120,6 @@ def _outages_after(study: StudyState, evaluation: Evaluation) -> FrozenDict[str]
 
 
 def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
-    """Stores an experiment's score or failure, takes it off the queue, and updates which one is the best."""
     ended = replace(
         study.experiments[e.experiment],
         state=NodeState.SUCCEEDED if e.failure is None else NodeState.FAILED,

@@ -26,7 +26,6 @@ def with_record(state: RunState, id_: str, record: TrialRecord) -> RunState:
 
 
 def trial_progressed(state: RunState, e: ev.TrialProgressed) -> RunState:
-    """Adds a map's progress or a step to the record of a trial."""
     record = state.trial_records[e.trial]
     if e.items is not None:
         items = record.items.get(e.node, NO_ITEMS).after(e.items, e.items.starts)

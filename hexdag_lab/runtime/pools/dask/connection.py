@@ -155,7 +155,6 @@ class DaskConnection:
         return nobody_at(self.address, error, ", correct the address, or leave out --pool (pool=) to use this machine")
 
     async def _disconnect(self, timeout: float) -> None:
-        """Stops the probes and closes the Dask client, if there is one."""
         await cancelled(list(self._probes))
         client, self._client = self._client, None
         if client is None:

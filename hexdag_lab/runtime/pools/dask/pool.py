@@ -111,7 +111,6 @@ class DaskPool:
     # -- life
 
     async def open(self, put: Put) -> None:
-        """Connects to the cluster and starts watching it. `put` will receive the pool's reports."""
         self._put = put
         await self._connection.open({self._topic: self._on_report, "all": self._on_worker_event})
         labs_here.add(self._topic)
@@ -124,7 +123,6 @@ class DaskPool:
         self._watching = asyncio.create_task(self._watch())
 
     async def close(self) -> None:
-        """Stops watching, removes what this lab has left on the cluster, and disconnects."""
         if self._watching is not None:
             await cancelled([self._watching, *self._commands.under_way])
         self._up = False

@@ -89,7 +89,6 @@ class OwnCluster:
             self._start(*self._prepared())
 
     def _start(self, processes: Processes, directory: Path) -> None:
-        """Starts the scheduler on a free local port, and all workers, unless that is done already."""
         if self._scheduler is not None:
             return
         port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads

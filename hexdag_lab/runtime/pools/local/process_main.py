@@ -181,7 +181,6 @@ def _import_rest(*, for_notebook: bool) -> None:
 
 
 def _settings(directory: str) -> None:
-    """Sets Dask's configuration for the lab's own cluster."""
     import dask
 
     dask.config.set(

@@ -110,7 +110,6 @@ class Federation:
     # -- life
 
     async def open(self, put: Put) -> None:
-        """Opens the pools of all regions, reports their joint capacity, and starts watching them."""
         self._put, self._loop = put, asyncio.get_running_loop()
         try:
             await opened(self._members.values(), lambda member: partial(self._on_message, member))
