@@ -22,6 +22,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from . import stored, values
 from .case_keys import group_of, keyed_cases
 from .content_ids import ID_LENGTH, UNSTABLE, ContentIds
+from .shown_fields import with_fields
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
 MAX_INLINE = 8_000  #: bytes of a value in the journal; a larger one is a blob
@@ -47,7 +48,7 @@ def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], ValueRef], group: 
             raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
         fields = field_texts(value, ids)
         text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
-        offer = NewCase(key, kept, _stable_id(value, ids), text_digest)
+        offer = NewCase(key, with_fields(kept, value), _stable_id(value, ids), text_digest)
         offers.append(_with_group(offer, value, group) if group else offer)
     return offers
 
@@ -87,7 +88,8 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
     used = 0
     for case in cases:
         # A command from another process is JSON within JSON, which escapes each backslash twice more.
-        needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * len(case.value.inline or b"")
+        in_row = len(case.value.inline or b"") + len(case.value.fields)
+        needed = CASE_OVERHEAD + 4 * len(json.dumps(case.key)) + 2 * in_row
         if case.group or case.failure is not None:
             needed += GROUP_OVERHEAD + 4 * len(json.dumps([case.group, str(case.failure)]))
         if batch and used + needed > max_bytes:

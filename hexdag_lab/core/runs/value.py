@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.codec import decode, encode, register
 
 DATA_CODECS = ("json", "json+zlib", "plain")  #: reading these runs no code, so they need no signature
+_ALWAYS_STORED = 6  #: fields of a `ValueRef`, up to `where`
 
 
 class ValueRef(NamedTuple):
@@ -18,6 +19,7 @@ class ValueRef(NamedTuple):
     where    "inline", "blob" (stored under its hash) or "pool" (only in workers' memory, not saved yet)
     metrics  of a preview that is a blob: its metrics as JSON, so that the core can read the objective
     parts    of a value that is stored as several blobs: their names. `sha256` then identifies it, but names no blob
+    fields   of a pickle in a queue, or of a tool: what readers are shown of it, see `serialization.shown_fields`
     """
 
     codec: str
@@ -28,6 +30,7 @@ class ValueRef(NamedTuple):
     where: str = "inline"
     metrics: bytes = b""
     parts: tuple[str, ...] = ()
+    fields: bytes = b""
 
     @property
     def blobs(self) -> tuple[str, ...]:
@@ -39,8 +42,11 @@ class ValueRef(NamedTuple):
 
 
 def _to_data(ref: ValueRef) -> dict[str, Any]:
-    """Empty `metrics` and `parts` are left out, because signatures cover the form that earlier releases wrote."""
-    return {"v": encode(tuple(ref) if ref.parts else ref[:-1] if ref.metrics else ref[:-2])}
+    """Empty later fields are left out, because signatures cover the form that earlier releases wrote."""
+    length = len(ref)
+    while length > _ALWAYS_STORED and not ref[length - 1]:
+        length -= 1
+    return {"v": encode(ref[:length])}
 
 
 # Journals keep the tag that it was released with.

@@ -7,9 +7,11 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.model_calls.formats.format import ChatMessage
 
+from .call_list import ModelCall
 from .call_messages import MessageText, message_keys, message_text
 from .case_passes import was_stage
 from .cases import Case
+from .item_cells import shown_text
 from .run_view import RunView, calls_for_reader, case_reader, case_view, why_node_is_private
 from .step_list import RecordedStep
 
@@ -80,10 +82,18 @@ def _messages_of(view: RunView, entries: list[CallEntry]) -> list[ChatMessage]:
         if answer and not known:
             conversation.append({"role": "assistant", "content": answer})
         conversation += messages[known:]
-        previous, answer = messages, call.answer or ""
+        previous, answer = messages, _answer_of(call)
     if answer:
         conversation.append({"role": "assistant", "content": answer})
     return conversation
+
+
+def _answer_of(call: ModelCall) -> str:
+    """Return its text and the tools that it calls. An agent with an output type gives its result as such a call."""
+    if call.why_no_text:
+        return ""
+    tools = [f"{tool['name']}({shown_text(tool['arguments'])})" for tool in call.tool_calls]
+    return "\n".join(filter(None, [call.answer, *tools]))
 
 
 def _model_calls_before(state: RunState, proposal: Proposal) -> list[CallEntry]:

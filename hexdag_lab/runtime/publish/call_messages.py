@@ -10,6 +10,7 @@ from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.queues.groups import earlier_cases, messages_of
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.proposals.tool_call import ProposedCall
+from hexdag_lab.serialization.shown_fields import read_fields
 
 from .cases import Case, CaseList
 from .item_cells import leaves, shown_text
@@ -64,7 +65,8 @@ def message_text(case: Case, call: ProposedCall | None = None) -> MessageText:
         if kept is not None and kept.size > MAX_SIZE:
             where = "case.value" if call is None else "call.messages"
             return MessageText(why_hidden=f"too large to show ({size(kept.size)}); {where} has it")
-        value = case.value
+        fields = None if kept is None else read_fields(kept)
+        value = fields.data if fields is not None and fields.is_whole else case.value  # a yes covers all of it
     except Exception as error:  # loading runs the code of any class, which this process may lack
         return MessageText(why_hidden=f"not readable here: {shown_text(str(error))}")
     cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (terms.group,)}

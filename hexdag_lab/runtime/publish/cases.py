@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.cases import CaseState
 from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.serialization.case_keys import case_key
+from hexdag_lab.serialization.shown_fields import read_fields
 
 from .item_cells import shown_text
 from .item_frames import field_columns, frame_of
@@ -240,6 +241,8 @@ class Case:
     def _text(self, ref: ValueRef | None) -> str:
         if ref is None:
             return ""
+        if (fields := read_fields(ref)) is not None:
+            return shown_text(fields.data)
         if ref.codec not in DATA_CODECS or ref.size > MAX_SHOWN:
             return f"<a value of {size(ref.size)}>"
         try:

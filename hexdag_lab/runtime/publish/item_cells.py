@@ -12,8 +12,9 @@ from hexdag_lab.core.base.data_secrets import is_secret_field, masked_data
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.secrets import IsSecret
 from hexdag_lab.serialization.masks import environment_secrets
+from hexdag_lab.serialization.shown_fields import fields_of
 
-from .item_frames import MAX_DEPTH, fields_of
+from .item_frames import MAX_DEPTH
 
 ABSENT: Any = object()  #: stands for a field that a value lacks, and for a value that is not there
 _SCALARS = frozenset({str, int, float, bool, type(None)})
@@ -47,7 +48,7 @@ def whole_text(value: Any, *, indent: int | None = None) -> str:
         return ""
     try:
         if type(value) not in _SCALARS:
-            value = _plain(value)
+            value = plain_data(value)
         if isinstance(value, list | dict):
             return json.dumps(value, ensure_ascii=False, indent=indent)
         return str(value)
@@ -73,7 +74,7 @@ def shown_text(
     if value is ABSENT:
         return ""
     try:
-        plain = _plain(value)
+        plain = plain_data(value)
     except Exception:  # as in `whole_text`
         plain = brief(value)
     field = name.rpartition(".")[2]
@@ -81,19 +82,19 @@ def shown_text(
     return whole_text(masked, indent=indent)
 
 
-def _plain(value: Any) -> Any:
-    """Converts any value to nested dicts, lists and scalars, falling back on its `str`."""
+def plain_data(value: Any) -> Any:
+    """Return a value as JSON data. What has neither fields nor parts becomes its text."""
     if type(value) in _SCALARS:
         return value
     if isinstance(value, type):
         return str(value)
     if (fields := fields_of(value)) is not None:
-        return {str(name): _plain(inner) for name, inner in fields.items()}
+        return {str(name): plain_data(inner) for name, inner in fields.items()}
     if isinstance(value, list | tuple | set | frozenset):
-        return list(map(_plain, value))
+        return list(map(plain_data, value))
     for method in ("to_dicts", "to_pylist", "to_dict", "tolist"):
         if hasattr(value, "shape") and hasattr(value, method):
-            return _plain(getattr(value, method)())
+            return plain_data(getattr(value, method)())
     return str(value)
 
 

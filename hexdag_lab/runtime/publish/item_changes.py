@@ -12,10 +12,11 @@ from hexdag_lab.core.base.wording import counted, dots_more, first_few, shortene
 from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.serialization.content_ids import ContentIds
 from hexdag_lab.serialization.item_keys import key_text
+from hexdag_lab.serialization.shown_fields import fields_of
 from hexdag_lab.serialization.value_text import value_text
 
 from .item_cells import shown_text
-from .item_frames import fields_of, frame_of
+from .item_frames import frame_of
 from .item_list import ItemList
 from .item_values import MapValues
 

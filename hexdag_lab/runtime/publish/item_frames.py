@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import fields, is_dataclass
 from importlib import import_module
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.serialization.shown_fields import fields_of
 
 MAX_DEPTH = 4  #: of nested fields that get their own columns; a value may contain itself
 
@@ -17,19 +17,6 @@ def import_pandas() -> Any:
         return import_module("pandas")
     except ImportError as error:
         raise HexdagError("a table of items needs pandas: pip install pandas") from error
-
-
-def fields_of(value: Any) -> Mapping[Any, Any] | None:
-    """Return the fields of a dict, a dataclass, a named tuple or a pydantic model; None for any other value."""
-    if isinstance(value, Mapping):
-        return value
-    if is_dataclass(value) and not isinstance(value, type):
-        return {field.name: getattr(value, field.name, None) for field in fields(value)}
-    if isinstance(value, tuple) and hasattr(value, "_fields"):
-        return dict(zip(value._fields, value, strict=True))
-    if hasattr(type(value), "model_fields") and hasattr(value, "model_extra"):
-        return {**vars(value), **(value.model_extra or {})}
-    return None
 
 
 def field_columns(name: str, values: Sequence[Any]) -> dict[str, list[Any]]:

@@ -20,10 +20,11 @@ from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeRecord
 from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.core.runs.value import DATA_CODECS
+from hexdag_lab.serialization.shown_fields import read_fields
 
 from .call_list import CallList, ModelCall, WhyHidden
 from .case_passes import CasePasses, was_stage
-from .item_cells import shown_text
+from .item_cells import plain_data, shown_text
 from .item_list import ReadBatch
 from .latest_passes import LatestPasses, PassEntry, entries_in
 from .step_list import RecordedStep
@@ -132,6 +133,8 @@ class StepReader:
         if not self._previews:
             return self._with_result(step, entry.outcome)
         kept = entry.outcome.value
+        if (fields := read_fields(kept)) is not None:
+            return replace(step, result=shown_text(fields.data))
         if kept.inline is None or kept.codec not in DATA_CODECS:
             return replace(step, result=f"<a value of {size(kept.size)}>")
         return replace(step, result=shown_text(self._read(kept)))
@@ -192,6 +195,8 @@ class StepReader:
         kept = outcome.value
         if kept is None:
             return replace(step, why_no_text=f"its result was not stored: {outcome.error}".removesuffix(": "))
+        if self._previews and (fields := read_fields(kept)) is not None:
+            return replace(step, result=plain_data(fields.data))
         if self._previews and (kept.inline is None or kept.codec not in DATA_CODECS):
             return replace(step, result=outcome.preview)
         try:

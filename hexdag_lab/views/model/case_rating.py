@@ -80,7 +80,7 @@ def _parts(case: Case, rating: Rating) -> Iterator[RatedPart]:
         own = [call for call in calls if call.name == tool]
         parts = [RatedPart(call.node, tool, number, _flat(call.arguments), {}) for number, call in enumerate(own)]
         yield from _pair_calls(tool, parts, by_tool[tool]) if tool in by_tool else parts
-    for stage, result in shown_results(case).items():
+    for stage, result in shown_results(case, exact=True).items():
         expected = _flat(expect[stage]) if stage in rating.stages else {}
         if result is not None or expected or not calls:
             yield RatedPart(stage, stage, None, _flat(describe(result, is_strict=False)), expected)

@@ -101,10 +101,11 @@ def _progress(case: Case) -> str:
     return safe_line(f"{signs} {case.status}{flag}")
 
 
-def _fields(case: Case, max_fields: int | None, max_bytes: float = MAX_LOADED) -> dict[str, Any]:
+def _fields(case: Case, max_fields: int | None, *, exact: bool = False) -> dict[str, Any]:
     """Return the fields of its value and its results, by column."""
-    values = {"value": shown_value(case, max_bytes)}
-    values |= {f"result.{stage}": result for stage, result in shown_results(case, max_bytes).items()}
+    max_bytes = inf if exact else MAX_LOADED
+    values = {"value": shown_value(case, max_bytes, exact=exact)}
+    values |= {f"result.{stage}": result for stage, result in shown_results(case, max_bytes, exact=exact).items()}
     fields = {}
     for part, value in values.items():
         for path, cell in islice(leaves(value), max_fields):
@@ -189,7 +190,7 @@ def _csv_record(case: Case, *, is_masked: bool) -> dict[str, Any]:
         **group,
         "state": case.state,
         "stage": case.stage,
-        **{id_: exported_cell(cell, id_, is_masked=is_masked) for id_, cell in _fields(case, None, inf).items()},
+        **{id_: exported_cell(cell, id_, is_masked=is_masked) for id_, cell in _fields(case, None, exact=True).items()},
         "error": exported_cell(case.error, "error", is_masked=is_masked),
         "actions": ", ".join(map(_action_text, shown_actions(case))),
         "cost": round(case.cost, 10),

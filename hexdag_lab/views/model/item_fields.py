@@ -9,7 +9,7 @@ from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.wording import counted
 from hexdag_lab.runtime.publish.item_cells import ABSENT, CellPath, leaves, shown_text, whole_text
 from hexdag_lab.runtime.publish.item_changes import first_difference, is_same
-from hexdag_lab.runtime.publish.item_frames import fields_of
+from hexdag_lab.serialization.shown_fields import fields_of
 
 from . import wording
 from .item_data import ItemField

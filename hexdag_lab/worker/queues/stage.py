@@ -18,9 +18,11 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.runs.attempt import StageTask
 from hexdag_lab.core.runs.cases import StageResult
 from hexdag_lab.core.runs.run import Failure, is_final, retry_delay
+from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import made_of
 from hexdag_lab.serialization import stored, values
 from hexdag_lab.serialization.content_ids import ContentIds
+from hexdag_lab.serialization.shown_fields import with_fields
 from hexdag_lab.worker.agent_node import Given
 from hexdag_lab.worker.calls import call_condition_of_map, named_arguments
 from hexdag_lab.worker.context import Note, RunContext, SendMessage, Skip
@@ -212,15 +214,19 @@ class LoadedStage:
             await asyncio.sleep(retry_delay(outcome.failure, self.each.backoff, failures))
 
     def _result_of(self, key: str, outcome: ItemOutcome) -> StageResult:
-        keep = values.encode if self._world.keep is None else partial(stored.keep, put=self._world.keep)
         value = outcome.value
         if self.each.source:
-            return StageResult("own", keep(value), failure=outcome.failure)
+            return StageResult("own", self._keep(value), failure=outcome.failure)
         if type(value) is not dict or not _is_for(key, value):
-            return StageResult("whole", keep(value), failure=outcome.failure)
+            return StageResult("whole", self._keep(value), failure=outcome.failure)
         if not value:
             return StageResult("absent", failure=outcome.failure)
-        return StageResult("own", keep(value[key]), failure=outcome.failure)
+        return StageResult("own", self._keep(value[key]), failure=outcome.failure)
+
+    def _keep(self, value: Any) -> ValueRef:
+        put = self._world.keep
+        ref = values.encode(value) if put is None else stored.keep(value, put)
+        return ref if self.is_private else with_fields(ref, value)
 
     # -- the ids that an ordinary map would give its inputs
 

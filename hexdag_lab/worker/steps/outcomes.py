@@ -13,6 +13,7 @@ from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.exchange import is_unreachable
 from hexdag_lab.serialization import values
+from hexdag_lab.serialization.shown_fields import with_fields
 from hexdag_lab.serialization.value_text import value_text
 from hexdag_lab.worker.error_secrets import secrets_near
 from hexdag_lab.worker.failures import failure_of
@@ -106,13 +107,14 @@ def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Valu
         line = ToolError.__name__ if store is None else error_line(ToolError(flagged))
         return StepOutcome("raised", value, line, seconds)
     if ending.error is None:
+        value = None if value is None else with_fields(value, ending.value)
         return StepOutcome("done", value, why_not, seconds, _preview(ending.value, value))
     line = type(ending.error).__name__ if store is None else error_line(ending.error)
     return StepOutcome("raised", value, line, seconds)
 
 
 def _preview(value: Any, ref: ValueRef | None) -> str:
-    if ref is None or (ref.inline is not None and ref.codec in DATA_CODECS):
+    if ref is None or ref.fields or (ref.inline is not None and ref.codec in DATA_CODECS):
         return ""
     return value_text(value[:MAX_PREVIEW] if isinstance(value, bytes) else value, MAX_PREVIEW)
 

@@ -135,7 +135,7 @@ def _small_row(case: WholeCase, page: ValueRef) -> CaseRecord:
     row = case.row
     values = [row.value, *(result.value for result in row.results.values())]
     values += [step.outcome.value for step in case.steps if step.outcome is not None]
-    large = tuple(kept._replace(mac="") for kept in values if kept is not None and kept.blobs)
+    large = tuple(kept._replace(mac="", fields=b"") for kept in values if kept is not None and kept.blobs)
     row = row._replace(value=None, results=FrozenDict(), failure=None, steps=(), calls=(), scopes=(), replays=())
     return row._replace(receives=(), page=page, large_values=large, declared=_NO_COSTS)
 

@@ -15,13 +15,14 @@ from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.formats.format import ModelAnswer
 from hexdag_lab.runtime.publish.call_list import ModelCall
 from hexdag_lab.runtime.publish.case_passes import was_stage
-from hexdag_lab.runtime.publish.item_cells import shown_text
+from hexdag_lab.runtime.publish.item_cells import plain_data, shown_text
 from hexdag_lab.runtime.publish.item_list import ItemReader, ReadBatch
 from hexdag_lab.runtime.publish.replay_notes import end_in_scope
 from hexdag_lab.runtime.publish.run_view import RunView, case_view, preview_in, why_no_text
 from hexdag_lab.runtime.publish.step_list import RecordedStep, describe_receive
 from hexdag_lab.runtime.publish.step_reader import StepReader
 from hexdag_lab.runtime.publish.trial_reader import TrialReader
+from hexdag_lab.serialization.shown_fields import read_fields
 
 from .call_content import CallContent, ContentReader
 from .conversation import RecordedConversation
@@ -146,11 +147,13 @@ class ConversationReader:
         self._transcript, self._read_steps = transcript, read_steps
 
     def _has_value(self, view: RunView, step: RecordedStep) -> bool:
-        """Read the result of a tool, unless it is a pickle, which would run code."""
+        """Read the result of a tool. Of a pickle, which would run code, only the stored fields are read."""
         entry = self.state.steps.entries.get(step.id)
         kept: ValueRef | None = entry.outcome.value if entry and entry.outcome else None
         if kept is None or step.why_no_text or step.state != "done":
             return False
+        if step.id not in self.values and (fields := read_fields(kept)) is not None:
+            self.values[step.id] = plain_data(fields.data)
         if step.id not in self.values and kept.codec in DATA_CODECS and kept.size <= MAX_RESULT:
             try:
                 self.values[step.id] = _batches_of(view)(kept)
