@@ -148,7 +148,7 @@ class Remote:
         return self._runs.feed(run)
 
     def has(self, run: str) -> bool:
-        """No run is led here."""
+        """Always False, because a follower leads no run."""
         return False
 
     async def adopt(self, run: str, by: str) -> None:
@@ -270,7 +270,7 @@ class Remote:
         return submitted(self._drain(worker), self._loop)
 
     async def _drain(self, worker: str) -> Any:
-        """A node may take hours to end: the answer is waited for as long as the leader leads that has heard of it."""
+        """Asks the leader to drain a worker, and waits for as long as it leads, since a node may take hours."""
         id_, leader = await self._sent("", store_schema.Drain(worker)), None
         give_up, pause = time.monotonic() + TIMEOUT, SOONEST
         while True:
@@ -287,7 +287,7 @@ class Remote:
         return Refused(text, rule="not-left", fix="if lab.workers() still has it, drain it again")
 
     def runs(self) -> tuple[str, ...]:
-        """None is led here."""
+        """Always empty, because a follower leads no run."""
         return ()
 
     def seqs(self) -> dict[str, int]:
@@ -295,7 +295,7 @@ class Remote:
         return self._runs.seqs()
 
     def fail(self, why: Exception) -> None:
-        """There is no leader, and there will be none: everybody who waits gets the reason."""
+        """Raises `why` in everybody who waits, because there is no leader and there will be none."""
         self.broken = self.broken or why
         self._runs.end(self.broken)
 

@@ -58,7 +58,7 @@ def _space() -> str:
 
 
 def _start_of(pid: int) -> str | None:
-    """As `_started`, also on a system without /proc, such as macOS."""
+    """A process's start time, "ended" or None, like `_started`, but also on a system without /proc."""
     if _pid_space() != "0":
         return _started(pid)
     import psutil

@@ -108,6 +108,7 @@ def as_type(kind: Any, value: Any, what: str) -> Any:
 
 
 def _valid(validate: Callable[[], Any], kind: Any, what: str) -> Any:
+    """Calls `validate`, and turns pydantic's error into a short one saying that `what` does not fit `kind`."""
     try:
         return validate()
     except Exception as error:  # pydantic's error, recognised without importing pydantic, or that of a validator

@@ -427,6 +427,7 @@ class RunContext:
         return self._earlier_cases
 
     def _answered(self, ask: Ask, id_: str) -> Question:
+        """Returns the answered question. Without an answer, waits for one or suspends the attempt."""
         scope = self._scope_here()
         if scope.calls is not None and (self.task.kind.is_real or self.task.is_rewind or self.task.is_in_test):
             found = scope.ask(replace(ask, item=scope.calls.item), id_, ends_attempt=self._ends_at_question(scope))

@@ -104,6 +104,7 @@ def execute(
 def _run_attempt(
     task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], send: SendMessage, world: WorkerServices
 ) -> AttemptOutcome:
+    """Reports the start, loads the code and the inputs, calls the node, and reports how it has ended."""
     cell = Cell(task, send) if task.in_notebook else NoCell()
     if world.threads is not None:
         world.threads.find_libraries()  # not the node's work
@@ -352,6 +353,8 @@ def _node_scope(
     upstream: Mapping[str, AttemptOutcome],
     calls: AttemptCalls | None,
 ) -> StepScope:
+    """Builds the scope in which the node's own model calls, tool calls and questions are recorded."""
+
     def log(text: str) -> None:
         send(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
 
@@ -387,6 +390,7 @@ def _called_without_listeners(
 def _called(
     loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: RunContext, world: WorkerServices, watch: Watch
 ) -> Any:
+    """Calls the node's function, with its `when=`, timeout and validation; or its `on_error`, after a failure."""
     if task.failure is not None:
         return _rescued(loaded, task, arguments, ctx, world)
     watch.expect(loaded.fn, arguments)
@@ -446,6 +450,7 @@ def _rescued(loaded: LoadedCode, task: Task, arguments: dict[str, Any], ctx: Run
 def call_in_time(
     task: Task, call: Callable[[RunningCall], Any], world: WorkerServices, log: Callable[[str], None] = lambda _: None
 ) -> Any:
+    """Runs `call` under the task's timeout, and so that it can be stopped if the attempt is withdrawn."""
     run, imports = copy_context().run, clock.get()
     running = RunningCall(Awaiting(world.seat or SlotClaim(function_of(task)), task.label or task.node, log))
     if world.withdrawal is not None:
@@ -483,6 +488,8 @@ def _finished(
     send: SendMessage,
     world: WorkerServices,
 ) -> AttemptOutcome:
+    """Reports success. A large result is stored first if it must be durable; otherwise later, or never."""
+
     def report(result: ValueRef) -> None:
         send(succeeded(time.time(), task.node, task.fence, result=result, worker=world.worker))
 

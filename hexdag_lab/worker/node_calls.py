@@ -34,6 +34,7 @@ class _Link:
         self._numbers = count()
 
     def report(self, report: CallReport) -> Grants | None:
+        """Sends a report to the lab and waits for its answer; None if there is none."""
         task = self._task
         answers = self._world.answers
         number = next(self._numbers)
@@ -105,6 +106,7 @@ def calls_of(task: Task, send: SendMessage, world: WorkerServices, *, is_private
 
 
 def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, seat: SlotClaim) -> None:
+    """Lets other attempts use this one's slot while all of its steps wait."""
     random_states: list[Callable[[], object]] = []
 
     def on_idle(is_idle: bool) -> None:

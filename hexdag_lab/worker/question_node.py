@@ -49,6 +49,7 @@ def question(
 
 
 def _asks(question: Mapping[str, Any], **results: Any) -> Any:
+    """The function of a question node: fills upstream results into the text, asks, and returns the answer."""
     text = str(question["text"])
     places = sum(text.count(f"{{{name}}}") for name in results)
     room = (LONGEST - len(text)) // max(1, places)  # for each result, so that the end of the question stays

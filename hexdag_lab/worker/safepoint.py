@@ -76,7 +76,7 @@ class Answers:
         raise HexdagError(f"{text}; check that it is still running")
 
     def end(self) -> None:
-        """There will be no more answers: stop all attempts that wait."""
+        """Stops all attempts that wait, because there will be no more answers."""
         with self._changed:
             self._ended = True
             self._changed.notify_all()

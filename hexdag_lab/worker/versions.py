@@ -41,6 +41,7 @@ class Versions:
             return found
 
     def _made(self, run: str, first_fence: int, version: int) -> Dag:
+        """Builds a version's graph by applying fetched changesets to the nearest earlier whole graph."""
         changes = list[Changeset]()
         while (dag := self._dags.get((run, first_fence, version))) is None:
             value = self._fetch(run, version)

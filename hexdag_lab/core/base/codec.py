@@ -235,7 +235,7 @@ def decode_data(data: Any, depth: int = 0) -> Any:
 
 
 def _typed_to_data(value: Typed) -> dict[str, Any]:
-    """`{"!": "date", "v": "2026-05-01"}`. For an object, its class and the hash of that class are added."""
+    """Encodes a typed value, as in `{"!": "date", "v": "2026-05-01"}`; an object also gets its class and its hash."""
     data: dict[str, Any] = {"!": value.kind}
     if value.kind == OBJECT:
         data |= {"class": value.of, "code": value.code}

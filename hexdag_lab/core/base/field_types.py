@@ -204,7 +204,7 @@ def _fraction(value: Any) -> Fraction:
 
 
 def _scalar(value: Any) -> Any:
-    """For a field of type `Any`. Its floats need not be finite, because a metric can be NaN."""
+    """Checks a field of type `Any`: a scalar, or a tuple of them. A float may be NaN, because a metric can be."""
     if type(value) in (tuple, list):
         return _TUPLE_OF_SCALARS(value)
     value = builtin(value)

@@ -233,7 +233,7 @@ def _mask_authorization(match: re.Match[str]) -> str:
 
 
 def _mask_quoted(is_secret: IsSecret, match: re.Match[str]) -> str:
-    """A prompt may well say {"token": "word"}."""
+    """Masks the value of a quoted name, unless it reads like prose: a prompt may well say {"token": "word"}."""
     is_prose = _WORD_OF_PROSE.fullmatch(match["name"]) and _is_like_word(match["value"])
     return match[0] if is_prose or HIDDEN in match["value"] else _mask_named(match, is_secret)
 

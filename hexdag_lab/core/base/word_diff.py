@@ -169,7 +169,7 @@ def _add_span(spans: list[WordSpan], text: str, words: list[re.Match[str]], firs
 
 
 def _cut_at(line: str, spans: Sequence[WordSpan], offset: int) -> tuple[LineSegment, ...]:
-    """`offset` is where the line begins in the text that the spans are of."""
+    """Splits a line into changed and unchanged segments. `offset` is its start in the text of the `spans`."""
     stretches = []
     done = 0
     for start, end in spans:

@@ -550,7 +550,7 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
 
 
 def _check_read(nodes: Mapping[str, Any], edges: Mapping[Edge, EdgeChange], handling: Mapping[str, Any]) -> None:
-    """A changeset may come from an agent, so check that the content of each part matches its key."""
+    """Raises unless each part of a decoded changeset matches its key. It may come from an agent."""
     for name, node in nodes.items():
         if type(node) is not NodeChange or (node.new is not None and node.new.name != name):
             raise SchemaError(f"the change under node {name!r} is not a change of that node")

@@ -144,7 +144,7 @@ def _translate_cell_magics(lines: list[str], filled: list[int]) -> list[_Header]
 
 
 def _translate_line_magics(lines: list[str]) -> ast.Module:
-    """Only a line at which Python stops is read as a magic, so that strings and continued lines stay as they are."""
+    """Parses `lines`, translating each line that Python rejects, so that strings and continued lines stay."""
     while True:
         try:
             return parsed("\n".join(lines))

@@ -159,7 +159,7 @@ class CasesSummary:
 
     @cached_property
     def _missed_tools(self) -> list[str]:
-        """If no case acts as proposed, nothing tells a fix from an agent that has stopped working."""
+        """The tools that the proposed version never calls. Without any call, a fix looks like a broken agent."""
         if any(run.actions for case in self.cases for run in case.proposed):
             return self.unused_tools
         return sorted(_tools_in(case.current[0] for case in self._paired))

@@ -140,7 +140,7 @@ def _both_answers(row: ChangedRow, length: int) -> tuple[str, str]:
 
 
 def _exactly(text: str) -> str:
-    """An answer may be wrong for no more than a blank or a line break, so these must show."""
+    """`text` on one line with visible whitespace, since an answer may be wrong by only a blank or a line break."""
     if not text:
         return EMPTY
     line = safe_line(visible(text.replace("\n", "↵").replace("\t", "⇥")))

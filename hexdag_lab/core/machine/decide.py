@@ -56,7 +56,7 @@ def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], lis
 def apply(
     state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned
 ) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
-    """`decide`, and the state after its events. `least`: their earliest time."""
+    """Like `decide`, but also returns the state after the events. `least` is the earliest time they may have."""
     step = _decided(state, message, least, sign)
     return step.state, step.events, step.effects
 

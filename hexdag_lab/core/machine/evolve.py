@@ -340,7 +340,7 @@ def _remaking(state: RunState, names: Iterable[str]) -> RunState:
 
 
 def _reopened(state: RunState, names: Iterable[str]) -> RunState:
-    """With the waves of nodes that have to run again not done."""
+    """Moves the current wave back to the earliest of these nodes, which have to run again."""
     return state._replace(wave=min([state.wave, *map(state.dag.level, names)])) if state.wave else state
 
 
@@ -478,7 +478,7 @@ def _node_tried(state: RunState, e: ev.NodeTried) -> RunState:
 
 
 def without_trials(state: RunState, why: str) -> RunState:
-    """With all trials over: the pool has nothing of them any more."""
+    """Cancels the unsettled nodes of all trials, because the pool no longer has them."""
     found = {}
     for id_, trial in state.trials.items():
         ended = {

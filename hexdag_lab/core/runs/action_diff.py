@@ -115,7 +115,7 @@ def _pair(old: list[ActionCall], new: list[ActionCall]) -> dict[int, int]:
 
 
 def _distance(old: ActionCall, new: ActionCall) -> tuple[int, list[bool]]:
-    """In a tie, earlier arguments count more, because they tend to say what the call is about."""
+    """How many arguments differ, then which. In a tie earlier ones count more, as they tend to name the subject."""
     names = {**old.arguments, **new.arguments}
     differing = [not is_same_but_for_prose(old.arguments.get(name), new.arguments.get(name)) for name in names]
     return sum(differing), differing
@@ -169,7 +169,7 @@ def _facts_in(text: str) -> frozenset[str] | None:
 
 
 def _has_other_currency(old: str, new: str) -> bool:
-    """An amount of "$40" may become "40 dollars", but not "€40"."""
+    """Whether two texts have different currency signs. "$40" may become "40 dollars", but not "€40"."""
     before = set(_CURRENCY.findall(old))
     after = set(_CURRENCY.findall(new))
     return bool(before and after) and before != after

@@ -100,7 +100,7 @@ class Usage:
         return self.recent[-1] if self.recent else None
 
     def plus(self, call: Call) -> Usage:
-        """With one more call."""
+        """The totals with `call` added."""
         tokens = (self.tokens[0] + call.tokens[0], self.tokens[1] + call.tokens[1])
         answered = self.answered + (call.outcome is CallOutcome.ANSWERED)
         recent = (*self.recent, call)[-MAX_RECENT:]

@@ -29,7 +29,7 @@ class KindMeasure(NamedTuple):
     largest: int = 0
 
     def and_also(self, seconds: float, size: int) -> KindMeasure:
-        """With one more measurement: its seconds and the bytes of its result."""
+        """The statistics with one more measurement: its seconds and the bytes of its result."""
         known = self.known + 1
         mean = self.mean + (seconds - self.mean) / min(known, MEMORY)
         return KindMeasure(known, mean, max(self.largest, size))

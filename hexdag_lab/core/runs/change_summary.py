@@ -91,7 +91,7 @@ class ModelChange(ChangeSummary):
 
     @property
     def title(self) -> str:
-        """Such as "Use gradient boosting instead of ridge regression", or "Tune the random forest"."""
+        """The change in words: "Use gradient boosting instead of ridge regression", or "Tune the random forest"."""
         old, new = self.old, self.new
         if old is None or new is None:
             return self.short_title
@@ -138,7 +138,7 @@ class AddedModel(ChangeSummary):
 
     @property
     def title(self) -> str:
-        """Such as "Add gradient boosting beside the decision tree"."""
+        """The change in words, such as "Add gradient boosting beside the decision tree"."""
         title = f"{self.short_title} beside {_definite(self.old.words_beside(self.new))}"
         return f"{title}, and tune the vectorizer" if self.tunes_vectorizer else title
 
@@ -182,13 +182,13 @@ class FeatureChange(ChangeSummary):
 
     @property
     def title(self) -> str:
-        """Such as "Add weekday and nights". Long names are only counted."""
+        """The change in words, such as "Add weekday and nights". Long names are only counted."""
         names = listed([feature.name for feature in self.features])
         return f"Add {names}" if len(names) <= MAX_NAMES_LENGTH else self.short_title
 
     @property
     def short_title(self) -> str:
-        """Such as "Add 2 features"."""
+        """The change in few words, such as "Add 2 features"."""
         if len(self.features) == 1:
             return f"Add {self.features[0].name}"
         return f"Add {len(self.features)} features"

@@ -179,7 +179,7 @@ class ShardTable(NamedTuple):
         return self.with_shard(worker, shard)._replace(plan=self.plan or report.plan)
 
     def after_progress(self, progress: ShardProgress, number: int, allowed: int) -> ShardTable:
-        """`allowed` counts the leased items and the retries."""
+        """The table after a shard's report and its new lease. `allowed` counts the leased items and the retries."""
         spread = self.after_report(progress.worker, progress.report)
         shard = spread.shards[progress.worker]
         shard = shard._replace(
@@ -194,10 +194,7 @@ class ShardTable(NamedTuple):
         return spread._replace(leased=leased, returned=self.returned.difference(progress.leased))
 
     def after_change(self, fence: int, change: ShardChange, worker: str, at: float) -> ShardTable:
-        """Returns the table after a shard was submitted, has changed state or has ended.
-
-        An ended one returns its items.
-        """
+        """The table after a shard was submitted, has changed state, or has ended and so returned its items."""
         spread = self._replace(changed_at=at)
         if not all(shard.is_idle for shard in self.shards.values()):
             spread = spread._replace(seconds=self.seconds + at - self.changed_at)

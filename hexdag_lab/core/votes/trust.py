@@ -103,7 +103,7 @@ class Trust:
     pairs: tuple[tuple[str, str, int, int, int, int], ...] = ()
 
     def after(self, lessons: Iterable[Lesson]) -> Trust:
-        """With these lessons added, in their order."""
+        """The trust after learning from these lessons, in their order."""
         counts = {True: dict(self.hits), False: dict(self.misses)}
         pairs = {(a, b): seen for a, b, *seen in self.pairs}
         kept, of = FADES

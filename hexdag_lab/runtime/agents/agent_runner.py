@@ -240,7 +240,7 @@ class AgentRunner:
         return self._door.put(run, said)
 
     def _was_tested_since(self, view: RunView, proposal: str) -> bool:
-        """The agent has then been asked again, and a slow first answer must not replace the second."""
+        """Whether a test has ended since `view`. The agent is then asked again, and its first answer is void."""
         now = self._door.view(view.id).state.proposals.get(proposal)
         return now is not None and now.tests_ended != view.state.proposals[proposal].tests_ended
 

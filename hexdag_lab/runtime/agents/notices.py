@@ -181,7 +181,7 @@ def _approval_lines(proposal: Proposal) -> list[str]:
 
 
 def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
-    """They name only the type of an error, because its message may have customers' data."""
+    """Yields notices of a queue's troubles. They name only an error's type: its message may have customers' data."""
     outage, polls = queue.outage, queue.polls
     if outage is not None:
         reason = (

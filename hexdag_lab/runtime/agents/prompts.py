@@ -91,7 +91,7 @@ def change_prompts(view: RunView, shipping: Shipping, known: Mapping[str, str], 
 
 
 def _check_text(name: str, old: str, new: object) -> None:
-    """A new placeholder would fail in each case, or read an attribute of what the code fills in."""
+    """Raises unless the new prompt is a text with the old placeholders. A new one would fail, or read attributes."""
     if not isinstance(new, str) or not new.strip() or MARK in new:
         raise SchemaError(f"the prompt {name} must be a text that is not empty")
     style = style_of(old, "")

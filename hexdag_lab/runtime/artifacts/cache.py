@@ -84,9 +84,7 @@ class Cache:
         return None
 
     async def _found(self, wanted: str, key: str, first: str, folder: str) -> Found | None:
-        """Looks up a cached result, and checks that its run, its value and its files are still valid;
-        None on a miss.
-        """
+        """Looks up a cached result whose run, value and files are still valid; None on a miss."""
         row = await self._entry(key, first)
         if row is None:
             return None

@@ -105,7 +105,7 @@ class Results:
             _log.warning(text, len(refused), refused[0])
 
     def end(self, why: Exception) -> None:
-        """The pool is closed. Stored results can still be read."""
+        """Notes that the pool is closed, and why. Stored results can still be read."""
         self._ended = why
 
 

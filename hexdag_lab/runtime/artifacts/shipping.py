@@ -98,10 +98,7 @@ class Shipping:
         return spec
 
     def _spec(self, spec: NodeSpec, checked: set[str]) -> NodeSpec:
-        """Returns `spec` with its code stored as a blob.
-
-        Reuses an earlier blob of the same code if that is still valid.
-        """
+        """Returns `spec` with its code stored as a blob, reusing an earlier blob if that is still valid."""
         if spec.fn is None:
             if not spec.blob:
                 return spec.shipped(self._put(pack(spec)))

@@ -90,7 +90,7 @@ LONGEST_TEXT = 600  #: characters of a notice
 
 
 def _versions_up_to(state: RunState, number: int) -> Sequence[Version]:
-    """`number` is a `Task.pinned_version`."""
+    """The run's versions up to `number`, a `Task.pinned_version`. A negative one means those of a test's proposal."""
     if number > 0:
         return state.versions[:number]
     proposed = (proposed_state(state, test) for test in state.case_tests.recent if test.number == -number)

@@ -59,7 +59,7 @@ class Archive(NamedTuple):
         return self.segments[-1].links if self.segments else 0
 
     def pack(self) -> bytes:
-        """As the value of a key."""
+        """Encodes the archive as JSON, for its key in the store."""
         return json.dumps({"format": FORMAT, "segments": self.segments, "saved": self.saved}).encode()
 
     @classmethod

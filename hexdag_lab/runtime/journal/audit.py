@@ -461,7 +461,7 @@ class _Audit:
         self.votes.append(_vote(p.id, p.proposer, "proposed", p.at, "", proof, p.proof))
 
     def _by_study(self, seq: int, p: Proposal, study: str) -> str:
-        """The proposal of a study has no signature of its own: the approved opening covers it."""
+        """Checks that a proposal's study was opened, which stands in for a signature. Returns the proof's text."""
         if study not in opened(self.state):
             self.wrong(seq, f"{p.id} claims to come from the study {study}, which was never opened")
             return "forged"
@@ -526,7 +526,7 @@ class _Audit:
                 yield AuditFinding(seq, f"the evidence or the results of {p.id} differ from the journal of {study.run}")
 
     def _renewal(self, seq: int, p: Proposal) -> None:
-        """A renewal has no signature of its own: that of the expired proposal covers it."""
+        """Checks that a renewal is a copy of the expired proposal, whose signature covers it."""
         same = is_copy(self.state, p)
         if not same:
             self.wrong(seq, f"{p.id} is not a copy of the expired proposal {p.renews}")

@@ -199,7 +199,7 @@ async def serve(
 
 
 async def _cannot_confine(pool: Pool) -> str:
-    """Without a worker that answers, this machine answers for the pool."""
+    """Why the pool cannot run a sandbox; empty if it can. If no worker answers, this machine is checked."""
     said = await pool.cannot_confine() if isinstance(pool, Confining) else NOT_CONFINING
     return await asyncio.to_thread(obstacle) if said is None else said
 

@@ -425,7 +425,7 @@ class Controller:
             await self._done(batch)
 
     def _postpone(self, items: list[InboxItem], full: StoreFull) -> None:
-        """The store has no room. Callers in this process get the error; all other messages are decided again later."""
+        """Handles a full store: callers in this process get the error, and other messages are decided later."""
         if not self._full:
             _log.warning("runs are waiting, and will resume when their store has room: %s", full)
         self._full = True
@@ -436,7 +436,7 @@ class Controller:
             settle(item.reply, item.message if is_answer else full)
 
     async def _done(self, batch: Batch) -> None:
-        """The decisions are in the journal: publish them, and act."""
+        """After a commit: publishes the new states, starts the effects, and answers the callers."""
         self._runs.update(batch.states)
         for run in batch.started:
             self._runs.forget_damaged(run)
@@ -469,10 +469,7 @@ class Controller:
         ]
 
     def _decided(self, items: list[InboxItem], error: SchemaError | None) -> Batch:
-        """Decides `items` and the messages that they cause, without committing.
-
-        With `error`, fails them all with it.
-        """
+        """Decides `items` and the messages that they cause, without committing; with `error`, fails them all."""
         batch = Batch(self._runs.states, self._timers.least, self._shipping.seal)
         for item in items:
             if (failed := error or self._try_to_decide(batch, item)) is not None:
@@ -506,9 +503,7 @@ class Controller:
         return None
 
     def _decide(self, batch: Batch, item: InboxItem) -> None:
-        """Routes one item of the inbox: to the log, to a background task, or through its checks into
-        the state machine.
-        """
+        """Routes one item of the inbox: to the log, to a background task, or into the state machine."""
         message = item.message
         match message:
             case Note() | Notes():

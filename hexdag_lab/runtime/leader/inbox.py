@@ -154,7 +154,7 @@ class Timers:
         return at + now - since
 
     def end(self, run: str) -> None:
-        """This run wants no more."""
+        """Forgets the timers of a run."""
         for known in (self._ticked, self._known, self._ahead):
             known.pop(run, None)
 

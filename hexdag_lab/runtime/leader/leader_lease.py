@@ -251,7 +251,7 @@ class Repetition:
         return bool(now != self._said) or time.monotonic() - self._at > self._seconds
 
     def done(self, said: Any) -> None:
-        """It was written."""
+        """Remembers what was written, and when."""
         self._said, self._at = said, time.monotonic()
 
 

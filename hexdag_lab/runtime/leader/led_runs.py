@@ -63,7 +63,7 @@ class LedRuns:
             feed.end(self._why)
 
     def end(self, why: Exception) -> None:
-        """Nothing more is published: end all feeds, also later ones."""
+        """Ends all feeds with the error `why`, also those that are made later."""
         self._why = why
         for feed in list(self._feeds.values()):
             feed.end(why)

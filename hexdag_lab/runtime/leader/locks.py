@@ -134,7 +134,7 @@ class Locks:
             await set_within(freed, POLL_INTERVAL)
 
     def _lose_others(self, key: ClaimKey, name: str) -> None:
-        """An earlier holder in this process has lost the lease, perhaps without noticing, because the process slept."""
+        """Reports earlier holders of the lease in this process as lost. They may have slept through its expiry."""
         for other, section in list(self._held.items()):
             if other != key and section.lease.name == name:
                 del self._held[other]

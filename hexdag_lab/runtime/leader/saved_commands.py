@@ -75,10 +75,7 @@ class _Decision:
         self._batch = Batch(self._loaded, sign=shipping.seal)
 
     async def make(self, lead: LeaderLease, run: str, by: str) -> bool:
-        """Decides a run's saved commands and commits them.
-
-        Returns False, without a commit, if that leaves work to do.
-        """
+        """Decides a run's saved commands and commits them; False, without a commit, if that leaves work to do."""
         batch = self._batch
         if await self._store.get(store_schema.summary(run)) is None:
             return False

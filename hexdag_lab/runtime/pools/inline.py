@@ -304,9 +304,7 @@ class InlinePool:
     def _execute(
         self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], send: SendMessage, world: WorkerServices
     ) -> AttemptOutcome:
-        """Runs a task's code: in a sandbox if it is confined, with its version's settings if it is
-        pinned, or directly.
-        """
+        """Runs a task's code: in a sandbox, with the settings of its pinned version, or directly."""
         task = held.task
         key = key_for(task, self._surroundings)
         if task.confined is None and key != task.run:

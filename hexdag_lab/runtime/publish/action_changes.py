@@ -192,7 +192,7 @@ def _count_items(items: list[ComparedItem]) -> str:
 def _pair_items(
     before: Mapping[Hashable, ItemActions], after: Mapping[Hashable, ItemActions]
 ) -> Iterator[tuple[ItemActions, ItemActions]]:
-    """An item of a list is known by its content. If an edit above has changed that, it is found by its position."""
+    """Pairs old and new items by their identity, or by their position if an upstream edit has changed that."""
     gone = {item.key: item for identity, item in before.items() if identity not in after}
     for identity, item in after.items():
         yield before.get(identity) or gone.pop(item.key, ItemActions()), item

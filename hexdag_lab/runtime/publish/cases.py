@@ -251,7 +251,7 @@ class Case:
             return f"<{error}>"
 
     def _matches(self, search: str) -> bool:
-        """Only what screens show is searched, so that a search cannot spell out a secret."""
+        """Whether the case contains `search`. Only shown text counts, so a search cannot spell out a secret."""
         if any(search in text.casefold() for text in (self.key, shown_text(self.group or ""), self.error or "")):
             return True
         row = self.row

@@ -72,7 +72,7 @@ class Feed:
         return waits or bool(self._pin() or self._observers or self._readers)
 
     def begin(self, state: RunState, past: EventHistory) -> None:
-        """This is where the run is, and how it came there."""
+        """Starts the feed with a run's present state and its past events."""
         self.events = past
         if not self.ended:
             self.broken = None
@@ -226,7 +226,7 @@ class Feed:
             future.cancel()
 
     def interrupt(self, why: Exception) -> None:
-        """No states arrive for a while: everybody who waits gets the reason. Observers get the missed events later."""
+        """Raises `why` in everybody who waits, during an outage. Observers get the missed events later."""
         with self._lock:
             if not self.ended:
                 self.broken = why
@@ -237,7 +237,7 @@ class Feed:
                 future.set_exception(why)
 
     def end(self, why: Exception) -> None:
-        """No more states will be published: everybody who waits gets the reason."""
+        """Ends the feed for good, and raises `why` in everybody who waits."""
         with self._lock:
             if not self.ended:
                 self.broken, self.ended = why, True
@@ -316,7 +316,7 @@ class Observer:
             self._there.notify()
 
     def end(self, now: bool = False) -> None:
-        """There will be no more events. `now`: drop the queue as well."""
+        """Ends the observer after its queued events, or with `now`, without them."""
         with self._there:
             self._ended = True
             if now:

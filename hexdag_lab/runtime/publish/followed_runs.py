@@ -161,7 +161,7 @@ class FollowedRuns:
         return {run: state.seq for run, state in states.items() if state.started and not state.resting}
 
     def end(self, why: Exception) -> None:
-        """Nothing more is published: everybody who waits gets the reason, and those who come later, too."""
+        """Ends all feeds, so that present and later readers get the error `why`."""
         self._why = why
         for feed in list(self._feeds.values()):
             feed.end(why)

@@ -69,7 +69,7 @@ class ItemChanges:
 
     @property
     def may_differ(self) -> bool:
-        """It reads no value. A trial always says what it has found."""
+        """Whether the two results may differ, judged without reading a value. Always True for a trial."""
         if self._is_trial:
             return True
         is_same_result = self._before.digest and self._before.digest == self._after.digest

@@ -104,7 +104,7 @@ class MapValues:
 
     @property
     def digest(self) -> str:
-        """That of the node's result; empty if it has none."""
+        """The SHA-256 of the node's result; empty if it has none."""
         return "" if self._rec.result is None else self._rec.result.sha256
 
     @property
@@ -295,6 +295,6 @@ class MapValues:
 
 
 def cost_of(steps: Sequence[RecordedStep]) -> float:
-    """It is NaN if a price is unknown."""
+    """The dollars that the model calls among `steps` have cost; NaN if a price is unknown."""
     costs = (step.cost for step in steps if step.kind == "model")
     return sum((float("nan") if cost is None else cost for cost in costs), 0.0)

@@ -75,7 +75,7 @@ _NO_CALL_LIST = CallList()
 
 
 def nothing(node: str) -> None:
-    """`Measured` of a moment in the past."""
+    """Always None: the `Measured` callback for a view of the past."""
 
 
 def _read_nothing(node: str, fence: int, ref: ValueRef) -> Any:
@@ -868,7 +868,7 @@ def why_no_text(view: RunView, entry: CallEntry) -> str:
 
 
 def _may_be_sealed(state: RunState, entry: CallEntry, viewer: str) -> bool:
-    """The answer of a voting model is its ballot."""
+    """Whether a vote that is sealed to `viewer` was open during this call, whose answer may then be a ballot."""
     return any(p.at <= entry.at and p.sealed_to(viewer, state.policy_for(p)) for p in state.open_proposals())
 
 

@@ -54,7 +54,7 @@ def _is_searched_whole(ref: ValueRef) -> bool:
 
 
 def _has_tool(case: Case, search: str) -> bool:
-    """The steps of an archived case are slow to read, so only for a text that is in the name of some tool."""
+    """Whether the case has called a tool whose name has `search`. Steps are slow to read, so names come first."""
     steps = case._run.steps
     tools = {name for stage in case.stages for name in steps.of_node(stage).marked if search in name.casefold()}
     return bool(tools) and any(case.run_state.steps.entries[id_].intent.name in tools for id_ in case.row.steps)

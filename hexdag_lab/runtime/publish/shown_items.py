@@ -354,9 +354,7 @@ class ShownItems:
         return {position: old for position, old in self._old.items() if self.states[position] in states}
 
     def _read_old(self, found: dict[int, OldOutcome]) -> None:
-        """Fills `found` with the items' outcomes in earlier versions, as far back as one in which the
-        map has a result.
-        """
+        """Fills `found` with the items' earlier outcomes, back to the last version in which the map has a result."""
         for number in self.earlier_versions:
             changes = self.changes_since(number)
             changes.check_size()
@@ -377,7 +375,7 @@ class ShownItems:
         return bool(scope.progress.steps) and scope.pass_id[0] <= before.record.fence
 
     def actions_since(self, number: int) -> ActionChanges | None:
-        """With 0, compare with the previous outcome. None if there is none, or if the map never acts."""
+        """How the actions differ from version `number`, or with 0 from the previous outcome; None if none compare."""
         if number not in self._actions:
             self._actions[number] = latest_action_changes(self._view, self.node, number)
         return self._actions[number]

@@ -253,7 +253,7 @@ class StepReader:
 
 
 def _renamed_tools(later: Sequence[RecordedStep], asked: set[str]) -> Iterator[RecordedStep]:
-    """A framework may offer a function to the model under another name."""
+    """Yields the next tool calls that are not named in `asked`. A framework may have renamed them for the model."""
     for step in later:
         if step.kind == "model":
             return

@@ -75,7 +75,7 @@ class TracedSpans:
         self._opened: dict[str, float] = {}
 
     def __call__(self, event: ev.AnyEvent) -> None:
-        """An event has happened; so have those since the last one."""
+        """Updates the spans for `event`, and first for any events that were missed."""
         with self._lock:
             if event.seq > self._seq + 1:
                 self._take_missed()
@@ -163,7 +163,7 @@ class TracedSpans:
             self._end(span, at, state=state, why=why)
 
     def _called(self, call: CallReceipt, source: CallSource, at: float, *, is_lost: bool = False) -> None:
-        """A call has ended. Its span has figures and no text, because a collector is another host."""
+        """Adds the span of an ended model call: figures and no text, because a collector is another host."""
         parent = self._nodes.get(source.node, self._run_span)
         span = self._tracer.start_span(
             f"{call.operation} {call.model}",

@@ -142,7 +142,7 @@ class VersionActions:
         return [records_in(state, number)[node] for number in numbers if version_at_end(state, number, node) == number]
 
     def _original(self, rec: NodeRecord) -> NodeRecord:
-        """A restored result has the code and the exact duration of its attempt, but not its fence."""
+        """The record of the attempt that made a result. A restored one has its code and duration, but not its fence."""
         return next(old for old in self._history if (old.code, old.seconds) == (rec.code, rec.seconds))
 
     def _fences_of(self, rec: NodeRecord) -> range:

@@ -200,9 +200,7 @@ class ServerStore(ABC):
         append: Mapping[str, Sequence[bytes]],
         fence: Lease | None,
     ) -> int | CommitRefused:
-        """Commits at most once despite retries: a random mark in this store's own key shows whether a
-        try went through.
-        """
+        """Commits at most once despite retries: a random mark in our own key shows whether a try went through."""
         mark, refused, copies = secrets.token_bytes(8), None, 0
         rev, self._rev = self._rev, None  # unknown until there is an answer, even if this task is cancelled
 
@@ -315,7 +313,7 @@ class ServerStore(ABC):
     async def _get(self, key: str) -> Value | None: ...
 
     async def _get_all(self, keys: Sequence[str]) -> list[Value | None]:
-        """At most `KEYS` values. A backend that can read them with one request does."""
+        """Reads up to `KEYS` keys one by one. A backend that can do so in one request overrides this."""
         return [await self._get(key) for key in keys]
 
     @abstractmethod

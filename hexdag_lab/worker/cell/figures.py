@@ -61,6 +61,7 @@ def install() -> None:
 
 
 def _patch(module: ModuleType) -> None:
+    """Patches matplotlib, so that a figure shown by a node goes to that node's recording."""
     base = module.FigureManagerBase
     plain_init, plain_show = base.__init__, base.show
 

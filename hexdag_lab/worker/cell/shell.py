@@ -61,7 +61,7 @@ def prepare() -> None:
 
 
 def support_old_matplotlib() -> None:
-    """In a shell, the first plot of matplotlib 3.8 reads a table of windowing toolkits that IPython 9.16 lacks."""
+    """Gives IPython 9.16 the table of windowing toolkits that the first plot of matplotlib 3.8 reads."""
     on_import("IPython.core.pylabtools", lambda module: vars(module).setdefault("backend2gui", {}))
 
 

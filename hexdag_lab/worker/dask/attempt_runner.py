@@ -192,6 +192,7 @@ class AttemptRunner:
         surroundings: str,
         world: WorkerServices,
     ) -> AttemptOutcome:
+        """Gives this process the run's folder, settings and modules, and runs the attempt; or uses a sandbox."""
         if task.confined is not None:
             return self._confined(task, code, send, surroundings)
         assert world.seat is not None

@@ -93,6 +93,7 @@ async def _start(nanny: Nanny, options: WorkerOptions) -> None:
 
 
 async def _until_stopped(nanny: Any, options: WorkerOptions, say: Callable[[str], None]) -> None:
+    """Waits for a stop signal and retires the worker, or reports that it has left the cluster by itself."""
     stop, loop = asyncio.Event(), asyncio.get_running_loop()
     with suppress(NotImplementedError):  # there are no signals on Windows
         for number in STOP_SIGNALS:

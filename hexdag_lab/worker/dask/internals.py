@@ -278,6 +278,7 @@ def pass_to_free_worker(worker: Any, key: str, run_mark: str) -> bool:
 
 
 def _reassign(key: str, address: str, run_mark: str, dask_scheduler: Any) -> bool:
+    """On the scheduler: moves a task from `address` to a worker with a free slot. Returns whether there was one."""
     task = dask_scheduler.tasks.get(key)
     if task is None or task.processing_on is None or task.processing_on.address != address:
         return False

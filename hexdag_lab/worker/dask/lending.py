@@ -43,7 +43,7 @@ class Lending:
         self._lock = threading.Lock()
 
     def offer(self, key: str, run: str) -> None:
-        """The attempt of this task has begun to wait."""
+        """Offers Dask the thread of the task `key`, whose attempt has begun to wait."""
         if not internals.has(internals.SHARING):
             return
         mark = run_mark(self._topic, run)
@@ -57,6 +57,7 @@ class Lending:
             self._worker.loop.add_callback(self._look)
 
     def _look(self) -> None:
+        """Lends Dask the threads of waiting attempts, but keeps a run's last one unless a next task may join it."""
         with self._lock:
             counts = Counter(holder.run for holder in self._holders.values() if holder is not None)
             for key, holder in list(self._holders.items()):

@@ -63,7 +63,7 @@ class MachineCache:
 
 
 def _read_intact(path: Path) -> bytes | None:
-    """A worker may have died while it wrote the file."""
+    """Reads a cached blob; None if it is missing or does not match its digest, as after a crash in a write."""
     with suppress(OSError):
         data = path.read_bytes()
         if hashlib.sha256(data).hexdigest() == path.name:

@@ -127,6 +127,7 @@ def _seated_attempt(
     hurry: bool,
     world: WorkerServices,
 ) -> AttemptOutcome:
+    """Runs an attempt that has its slot, unless it was held back, or has side effects and has begun before."""
     say = reporter.sayer(task, hurry)
     if held.take((reporter.topic, task.run, task.node, task.fence)):
         say(Unbegun(time.time(), task.node, task.fence))
@@ -335,7 +336,7 @@ class _Reporter:
                 self.unwritten -= 1
 
     def _stray(self) -> str:
-        """A thread of this process cannot be stopped: pause the worker, and restart it after its other tasks."""
+        """Schedules a restart of this worker, because a thread cannot be stopped. Returns what to tell the user."""
         if self.worker.nanny is None and not isinstance(self.worker, LabWorker):
             return "it continues until it ends, because this worker has no nanny that could restart it"
         if not self._restarting:

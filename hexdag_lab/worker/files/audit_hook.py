@@ -285,6 +285,7 @@ class _TextFinder(pickle.Unpickler):
 
     @cached_property
     def _placeholder(self) -> type:
+        """A class that stands in for any pickled one, and only collects the values that it is given."""
         found = self.found
 
         class Placeholder:

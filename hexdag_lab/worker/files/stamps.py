@@ -145,6 +145,7 @@ class Disk:
         return encodable(changes[0] + more) if changes else ""
 
     def _change(self, stamp: Stamp, files: Files, folder: str) -> str:
+        """Says how a stamped file or folder has changed since it was read; empty if it has not."""
         path = self.moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
         members = self.members(path, stamp.kind)
         if stamp.stat and _stat(members) == stamp.stat:

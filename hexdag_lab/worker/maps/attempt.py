@@ -222,6 +222,7 @@ class MapAttempt:
         return ItemProgress(len(todo), is_costly=self._each.is_costly, wake_reporter=wake_reporter)
 
     async def _run_all(self, todo: deque[MapItem]) -> None:
+        """Runs the items of `todo`, as many at once as allowed, until all have ended or the map must stop."""
         async with asyncio.TaskGroup() as running:
             while (may_start := bool(todo) and not self._progress.is_stopping) or self._places.has_items:
                 if may_start and not self._doubts_key():
@@ -236,7 +237,7 @@ class MapAttempt:
         self._progress.close()
 
     def _doubts_key(self) -> bool:
-        """If the key is wrong, the open items are enough to show it."""
+        """Whether to start no more items, because the API key may be wrong and the open items will show it."""
         return bool(self._denied) and self._places.open_items >= MAX_DENIED
 
     async def _run_item(self, item: MapItem, todo: deque[MapItem]) -> None:
@@ -284,6 +285,7 @@ class MapAttempt:
         return await self._progress.may_start(item.position)
 
     async def _call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        """Runs one try of an item, after asking whether its key is a renamed one. None if the map must stop."""
         if item.key in self._listening:
             return LISTENING
         if item.scope in self._renames.pairs:
@@ -298,7 +300,7 @@ class MapAttempt:
         return await self._caller.call(item, failures)
 
     async def _ask_whether_new(self, item: MapItem) -> StepGrant:
-        """The question has a scope of its own, because it is no step that the item's code would repeat."""
+        """Asks whether the item is new or renamed, in a scope of its own, since its code would not repeat this."""
         assert self._steps.calls is not None
         calls = self._steps.calls.scope.of_item(key_text(item.key), item.id, 0, scope=f"{item.scope}/key")
         self._places.watch(item.position, calls)
@@ -346,6 +348,7 @@ class MapAttempt:
         self._progress.fail(error)
 
     def _report_of(self, pending: Pending) -> ItemReport:
+        """Builds the next progress report, and stores the outcomes and table rows that it refers to."""
         unsaved = self._to_save_again | pending.ended
         self._to_save_again = {}
         batch = encode_batch(self._items, unsaved) if unsaved else None
@@ -370,6 +373,7 @@ class MapAttempt:
         return report if kept is None else self._as_first(report, kept)
 
     def _as_first(self, report: ItemReport, kept: EndedItems) -> ItemReport:
+        """Adds what only a map's first report has: its size, and which earlier items are gone or are back."""
         earlier = self._steps.earlier
         to_run = (item.scope for item in self._items if item.position not in kept)
         return replace(

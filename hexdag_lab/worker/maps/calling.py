@@ -127,6 +127,7 @@ class ItemCaller:
         is_rescue: bool = False,
         skips_pace: bool = False,
     ) -> ItemOutcome | None:
+        """Runs `call` for an item in a scope of its own, and returns the outcome; None if the item was interrupted."""
         scope = self._scope_of(item, failures + is_rescue)
         if scope.calls is not None:
             scope.calls.skips_pace = skips_pace
@@ -155,7 +156,7 @@ class ItemCaller:
         return outcome
 
     def _loses_retries(self, outcome: ItemOutcome | None, failures: int) -> bool:
-        """`retry_on` may name the timeout, and not the refusal that the item has got in its place."""
+        """Whether an item fails with retries left, as when `retry_on` names a timeout and it got a refusal."""
         if outcome is None or outcome.failure is None or outcome.failure.final:
             return False
         return failures < self._each.retries and is_final(outcome.failure, self._each.retry_on)
@@ -175,7 +176,7 @@ class ItemCaller:
         return StepScope(node.attempt, calls, item_content=content, is_keyed=is_keyed)
 
     async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> tuple[ItemOutcome, bool]:
-        """Also return whether the item has failed of a timeout in its own code."""
+        """Calls the function for one item. Returns its outcome, and whether its own code has timed out."""
         accesses = Accesses(own_process=False)
         try:
             with accesses:
@@ -190,6 +191,7 @@ class ItemCaller:
         return ItemOutcome("done", value, files=accesses.files_read()), False
 
     async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
+        """Calls an item's function, on the event loop or on a thread, and returns its value within the timeout."""
         if on_loop:
             return await self._in_time(call(), waited)
         running = RunningCall()

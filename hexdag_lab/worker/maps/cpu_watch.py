@@ -17,6 +17,7 @@ class CpuWatch:
         self._began: tuple[float, float] | None = None
 
     def is_short_after_item(self) -> bool:
+        """Counts a finished item. Returns whether the map is bound by one core, with enough left to spread it."""
         self._left -= 1
         now = time.monotonic()
         if self._began is not None and now - self._began[0] < WINDOW:

@@ -111,7 +111,7 @@ class ItemPlaces:
         tracker.listener = _ItemListener(self, position, tracker)
 
     def release(self, position: int) -> None:
-        """An item has ended a pass, and needs no place until it takes one again."""
+        """Frees the place of an item whose pass has ended."""
         with self._lock:
             self._started[position] = None
             self._holders.discard(position)
@@ -129,6 +129,7 @@ class ItemPlaces:
     # -- on the reporting thread
 
     def note_wait(self, position: int, tracker: StepTracker, kind: WaitReason) -> None:
+        """Notes that an item waits, and for what. One that waits for people lets another item run meanwhile."""
         with self._lock:
             if self._started.get(position) is not tracker:
                 return
@@ -145,6 +146,7 @@ class ItemPlaces:
             self.call_soon(self._on_asking)
 
     def may_go_on(self, position: int) -> bool:
+        """Whether an item that has waited may continue, which takes a place. If not, it queues for one."""
         with self._lock:
             if position in self._holders or position not in self._waiting:
                 return True
@@ -157,7 +159,7 @@ class ItemPlaces:
             return True
 
     def _is_stuck(self) -> bool:
-        """The items with places may wait for money, or for a lock that an item without a place holds."""
+        """Whether all items with a place seem blocked: by money, or by a lock that a placeless item holds."""
         working = [self._started[position] for position in self._holders if position not in self._waiting]
         if not working:
             return all(self._waiting[position] == "money" for position in self._holders)

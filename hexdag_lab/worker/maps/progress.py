@@ -182,7 +182,7 @@ class ItemProgress:
             return pending
 
     def follow(self, allowed: int) -> None:
-        """The lab has journaled a report, and lets this many items start. With 0 the map has to stop."""
+        """Applies the lab's answer to a report: starts `allowed` items. With 0, the map has to stop."""
         with self._lock:
             taken, self._taken = self._taken, None
             assert taken is not None

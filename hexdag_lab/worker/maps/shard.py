@@ -84,6 +84,7 @@ class ShardAttempt(MapAttempt):
         return await super()._may_start(item)
 
     async def _call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        """Runs one try of an item. Fails it if it keeps killing workers; gives up if this worker lacks a set-up."""
         if self._losses.get(item.position, 0) >= MAX_LOSSES:
             return ItemOutcome("failed", failure=replace(KILLS_WORKERS, final=True))
         outcome = await super()._call(item, failures)
@@ -146,6 +147,7 @@ class ShardAttempt(MapAttempt):
         return ShardPlan(len(self._todo), self._at_once, self._stored(plan.encode()))
 
     def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
+        """Applies the lab's answer to a report: takes on the leased items, or stops if there is no lease."""
         if not isinstance(allowed, ItemLease):
             self._is_dismissed = True
             self._progress.follow(0)

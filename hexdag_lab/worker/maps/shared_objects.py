@@ -55,6 +55,7 @@ class SharedObjects:
             del self._running[list(map(id, self._running)).index(id(item))]
 
     def _look(self) -> None:
+        """Warns of a global that has changed while several items run. It checks ever more rarely."""
         if not self._globals or len(self._running) < 2:
             return
         self._chances += 1
@@ -110,7 +111,7 @@ class SharedObjects:
 
 
 def _is_entered(part: ObjectPart) -> bool:
-    """A marked tool is there to change things, and `own_agents` sees to the agents that the lab knows."""
+    """Whether to look inside `part`. A tool is meant to change things, and `own_agents` covers known agents."""
     return not (_HARMLESS.search(part.name) or tool_options(part.value) or keeps_conversation(part.value))
 
 

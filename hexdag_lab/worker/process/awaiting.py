@@ -13,7 +13,7 @@ _FIX = "use an async client, or `await asyncio.to_thread(…)`"
 
 
 def is_nesting() -> bool:
-    """With nest_asyncio, any library may run the loop again from inside a step."""
+    """Whether nest_asyncio is active, with which any library may run the loop again from inside a step."""
     return hasattr(asyncio, "_nest_patched")
 
 
@@ -56,7 +56,7 @@ class Awaiting:
         return {"random", "seed"}.issubset(self._names) or self.seat.habits().seeds
 
     def note_own_loop(self) -> None:
-        """The attempt is about to run on a loop of its own."""
+        """Notes why the attempt gets an event loop of its own, if it has blocked the shared one before."""
         if self.seat.blocks:
             self._name("has blocked the event loop before")
 

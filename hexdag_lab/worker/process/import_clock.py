@@ -60,7 +60,7 @@ clock: ContextVar[ImportClock | None] = ContextVar("hexdag_lab_import_clock", de
 
 
 def _is_users(name: str) -> bool:
-    """A module of the user's may do real work when it is imported."""
+    """Whether a module is the user's own, whose import may do real work."""
     module = sys.modules.get(name)
     return module is not None and is_own(name, module)
 

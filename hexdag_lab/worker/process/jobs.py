@@ -132,6 +132,7 @@ class _ExecutorJob(PoolJob):
                 self._waits -= 1
 
     def _start_spare(self) -> None:
+        """Starts a temporary thread that works for the pool in place of this waiting job, if one is allowed."""
         if self._spare is not None or self._executor is None:
             return
         # One at a time also means one after the other.

@@ -62,13 +62,13 @@ class Caller(Protocol):
         """One of its steps has blocked the loop, at this place in the user's code."""
 
     def note_overtaken(self, place: str) -> None:
-        """The loop has gone on without one of its steps, which is blocked at this place."""
+        """Called when the loop has gone on without one of the caller's steps, which is blocked at `place`."""
 
     def seeds(self) -> bool:
         """Whether its code seeds the global random generators."""
 
     def note_waiting(self) -> None:
-        """It has reached its first `await` that waits."""
+        """Called when the caller reaches its first `await` that really waits."""
 
 
 class NotBegun(Exception):
@@ -359,6 +359,7 @@ class LoopCall:
             self._run_steps(steps)
 
     def _run_steps(self, steps: deque[TaskStep]) -> None:
+        """Runs task steps on this thread for as long as it may, then hands control back to the shared loop."""
         end = self._loop.time() + MAX_UNPOLLED
         self._run_in_order(steps)
         while self._may_go_on() and self._loop.take_next_turn(self, steps, end):

@@ -95,12 +95,12 @@ class SlotClaim:
         return self.function in _blocking
 
     def note_awaitable(self) -> None:
-        """Its function has returned an awaitable."""
+        """Remembers that the attempt's function returns an awaitable, although it is not async."""
         if not self.is_async:
             _awaiting.add(self.function)
 
     def note_blocking(self) -> None:
-        """Its function has blocked the event loop."""
+        """Remembers that the attempt's function has blocked the event loop."""
         _blocking.add(self.function)
 
     def share(self) -> None:

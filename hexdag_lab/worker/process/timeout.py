@@ -82,6 +82,7 @@ class RunningCall:
                 value.close()  # it was stopped before its first line, and would warn of that
 
     def _awaited(self, awaitable: Awaitable[Any], of_node: bool, of_map: bool) -> Any:
+        """Runs `awaitable` to its end: on the shared event loop if possible, otherwise on a loop of its own."""
         awaiting = self._awaiting
         if awaiting is not None:
             if of_node:
@@ -185,7 +186,7 @@ def _raise_in(thread: threading.Thread) -> None:
 
 
 def _is_starting_thread(frames: list[FrameType]) -> bool:
-    """In Python 3.11, a new thread has its parent's id until it runs. It would get `Stopped`, and never start."""
+    """Whether the stack is in `Thread.start`. In 3.11 the new thread has its parent's id, and would get `Stopped`."""
     return any(frame.f_code.co_qualname == "Thread.start" for frame in frames)
 
 

@@ -101,7 +101,7 @@ class DryCase:
             self.row = self.row._replace(state="done")
 
     def _is_due_to_dry_run(self, failure: Failure) -> bool:
-        """A crash after a made-up result may be a real one. In doubt it counts against the proposal, never for it."""
+        """Whether to blame a failure on the dry run. In doubt it counts against the proposal, never for it."""
         if GIVE_STAND_IN in failure.message:
             return failure.kind == NotAllowed.__name__ or not self._task.proposed_in
         return failure == HAS_EFFECTS
@@ -142,7 +142,7 @@ class DryCase:
         return grade(run, FinishedCase.of(recording.past, source, recording.tools), recording.rating, tests, context)
 
     def _price(self) -> Fraction | None:
-        """As in a budget, a stage costs its calls or its `cost=`, whichever is more."""
+        """What this run would cost: for each stage, its calls or its `cost=`, if more. None if a price is unknown."""
         answered = [call for call in self.playback.calls if not call.receipt.error]
         if any(call.receipt.price is None for call in answered):
             return None

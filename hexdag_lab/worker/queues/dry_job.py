@@ -57,6 +57,7 @@ class DryJob:
             self._tell_lab(message)
 
     def _report(self, report: CallReport) -> Grants | None:
+        """Answers a walker's report from the recordings. Only real model calls go on to the lab, for their money."""
         if report.of_earlier is not None:
             return self._link.report(report)
         for stage_end in () if report.of_cases is None else report.of_cases.ends:  # before the next stage's steps

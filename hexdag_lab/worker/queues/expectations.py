@@ -14,7 +14,7 @@ _EMPTY: tuple[Any, ...] = (None, "", [], {})
 
 
 def check_rating(rating: Rating, run: FinishedCase, recorded: FinishedCase, read: ReadValue) -> CaseCheck:
-    """`recorded` is the real case, which was rated. A reason names no value, because a stage may be private."""
+    """Checks `run` against the rating of the real case `recorded`. Reasons name no value: a stage may be private."""
     if why := why_renamed(run, recorded):
         return CaseCheck(None, why)
     if rating.value == "good":
@@ -65,6 +65,7 @@ def _is_empty(case: FinishedCase, stage: str, read: ReadValue) -> bool:
 
 
 def _against_good(run: FinishedCase, recorded: FinishedCase, read: ReadValue) -> Iterator[CaseCheck]:
+    """Yields the ways in which a run differs from a case rated good: in its actions, or else its results."""
     before = [call.for_diff() for call in recorded.actions]
     after = [call.for_diff() for call in run.actions]
     is_whole = all(call.is_whole for call in before + after)
@@ -80,6 +81,7 @@ def _against_good(run: FinishedCase, recorded: FinishedCase, read: ReadValue) ->
 
 
 def _against_bad(rating: Rating, run: FinishedCase, recorded: FinishedCase, read: ReadValue) -> Iterator[CaseCheck]:
+    """Yields the ways in which a run misses what a bad rating expects, or drops one of the case's other actions."""
     expect = rating.expect
     if run.why_incomplete and any(action.name in expect for call in recorded.calls for action in call.inner or ()):
         yield CaseCheck(None, run.why_incomplete)
@@ -126,7 +128,7 @@ def _against_calls(tool: str, wanted: Any, run: FinishedCase, recorded: Finished
 
 
 def _differences(path: str, wanted: Any, found: Any, *, may_reword: bool) -> Iterator[CaseCheck]:
-    """Only the fields that are wanted count."""
+    """Yields where `found` differs from `wanted`. Fields that `wanted` lacks are ignored."""
     if isinstance(wanted, dict) and isinstance(found, dict):
         for name, inner in wanted.items():
             if name in found or (found and inner is None):

@@ -137,6 +137,7 @@ class LoadedStage:
         return replace(result, seconds=round(seconds, 4), is_private=self.is_private, receives=held.receives)
 
     async def _run(self, held: HeldCase) -> StageResult | Failure | None:
+        """Runs this stage for one case. Returns its result or its failure; None if the case was stopped."""
         key, source = held.case.key, self.each.source
         arguments = {**self._shared, **self._own_arguments(held)}
         lacks_input = any(own.param in self._stage.required and own.param not in arguments for own in self._stage.own)

@@ -133,6 +133,7 @@ class CaseWalker:
             await asyncio.sleep(POLL_INTERVAL)
 
     async def _walk(self, held: HeldCase) -> None:
+        """Takes one case through its remaining stages, and reports the end of each."""
         case = held.case
         for stage in self._stages:
             if stage.name in held.results:
@@ -248,6 +249,7 @@ class CaseWalker:
         return self._is_needed_elsewhere and has_had_turn and not self.why_keeps_slot()
 
     def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
+        """Applies the lab's answer to a report: drops the cases that are gone and starts new ones, or ends."""
         if not isinstance(allowed, CaseLeases):
             self._end()
             return

@@ -100,10 +100,10 @@ class MapReports(Protocol):
         """Return the news of its items, if it has any. Then `follow` or `fail` comes next."""
 
     def follow(self, allowed: int | ItemLease | CaseLeases) -> None:
-        """The lab has journaled them, and lets this many items start."""
+        """Called with the lab's answer to a report: how many items may start, or which ones are leased."""
 
     def fail(self, error: Exception) -> None:
-        """The lab has not answered."""
+        """Called if the lab has not answered a report."""
 
 
 class CallScope(StepTracker):
@@ -144,7 +144,7 @@ class CallScope(StepTracker):
         return CallScope(self.attempt, item, item_id, failures, scope=scope)
 
     def inside(self, call: str, *, is_action: bool, earlier_tries: int = 0) -> CallScope:
-        """A tool has its own counts, or its replay would shift those of its caller."""
+        """The scope inside a tool call. It has its own counts, or its replay would shift those of its caller."""
         assert self.place is not None
         item_id, scope = f"{self.item_id}/{call}", f"{self.place.scope}/{call}"
         failures = self.failures + earlier_tries
@@ -428,6 +428,7 @@ class AttemptCalls:
             return None
 
     def _report(self, news: list[_News]) -> None:
+        """Sends one report of the calls and steps in `news`, and passes the lab's answers on to their callers."""
         ended = [each for each in news if isinstance(each, _Ended)]
         for each in ended:
             self._in_flight.discard(each.handle)
@@ -540,6 +541,7 @@ class AttemptCalls:
         return route_of(request)
 
     def _follow(self, handle: AttemptCallHandle, grant: CallGrant) -> None:
+        """Acts on the lab's answer to a model call: sends it, makes it wait, replays it or refuses it."""
         if grant.kind == "refuse" and self.waits_in_place:
             handle.decision.delay()
             self._has_steps = True
@@ -560,6 +562,7 @@ class AttemptCalls:
             self._refuse(handle, grant.why)
 
     def _refuse(self, handle: AttemptCallHandle, why: str) -> None:
+        """Answers a model call with an out-of-money response, or with an exception if the caller keeps retrying."""
         handle.close()
         self.waits.unpark(handle)
         scope = handle.scope
@@ -585,6 +588,7 @@ class AttemptCalls:
         return True
 
     def _replay(self, handle: AttemptCallHandle, recorded: CallReceipt) -> None:
+        """Answers a model call with its recorded response, or announces it again if that cannot be used."""
         assert handle.intent is not None
         assert recorded.text is not None
         try:
@@ -636,7 +640,7 @@ class AttemptCalls:
         ]
 
     def _note_price(self, scope: CallScope, receipt: CallReceipt) -> None:
-        """Only an answer tells whether the name of a deployment has a price."""
+        """Notes whether a call has a price, and warns once if not. For a deployment, only the answer tells."""
         if receipt.error:
             return
         scope.has_priced_calls |= receipt.price is not None

@@ -44,7 +44,7 @@ class MapWaits(Protocol):
         """Whether all items that run wait, and no other can start."""
 
     def note_resumed(self) -> None:
-        """The run has resumed."""
+        """Called when the run has resumed."""
 
 
 class AttemptWaits:
@@ -153,7 +153,7 @@ class AttemptWaits:
         return ready
 
     def follow(self, grants: Sequence[StepGrant], news: Sequence[object]) -> None:
-        """The lab has journaled a report."""
+        """Acts on the lab's answers to the announced steps: parks each, holds it back, or decides it."""
         announced, self._announced = self._announced, []
         for handle, grant in zip(announced, grants, strict=True):
             if grant.kind == "park":
@@ -181,7 +181,7 @@ class AttemptWaits:
         self._held[handle.id] = handle
 
     def fail(self, why: str, news: Sequence[object]) -> None:
-        """The lab has not answered. Unlike a call of a model, no tool goes on without it."""
+        """Refuses all announced steps, as the lab has not answered. Unlike a model call, no tool goes on alone."""
         handles = [*self._announced, *(each for each in news if isinstance(each, StepHandle))]
         self._announced = []
         for handle in handles:

@@ -45,7 +45,7 @@ def installation() -> tuple[str, ...]:
 
 @cache
 def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
-    """A prefix may be a project, so only its usual folders count."""
+    """The paths of Python, its packages and the system. A prefix may be a project, so only its usual folders count."""
     prefixes = (sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local")
     packages = list(filter(is_installation, search_path))
     paths = [str(Path(prefix, name)) for prefix in prefixes for name in _OF_A_PREFIX]
@@ -148,7 +148,7 @@ def _is_of_a_tool(folder: os.DirEntry[str]) -> bool:
 
 
 def _with_link_targets(paths: frozenset[str]) -> frozenset[str]:
-    """A rule of Landlock does not cover the targets of links, with which DVC and git-annex keep data."""
+    """Adds the targets of links below `paths`, in which DVC and git-annex keep data. Landlock would deny them."""
     allowed, unsearched = set(paths), [] if os.sep in paths else list(paths)
     while unsearched:
         links = [entry for entry in islice(entries_below(unsearched.pop()), MOST_SEARCHED) if entry.is_symlink()]

@@ -174,6 +174,7 @@ class _ConfinedAttempt:
         return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
 
     def _end_of(self, got: Exchanged) -> ms.Message:
+        """Turns what the child process has returned into the message that ends the attempt."""
         task, worker = self._task, self._world.worker
         reply, requests = reply_of(got), requests_in(got.requests)
         if reply is None:
@@ -232,6 +233,7 @@ class _ConfinedAttempt:
         return ms.Failed(time.time(), self._task.node, self._task.fence, seconds, failure, self._world.worker, denied)
 
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
+        """Runs `job` in a child of the fork server. Tries three times, the last without preloaded modules."""
         # A server may end just when it is asked, and a module that it imports may crash it.
         imports = (self._confined.preload, well_known(text_in(self._task.params)))
         door = None if self._broker is None else self._broker.door
@@ -284,7 +286,7 @@ class _ConfinedAttempt:
         )
 
     def _recorded_actions(self) -> EarlierSteps | None:
-        """The child has no blob store. An action whose result is lost gets its stand-in."""
+        """The run's actions with their results inline, as the child has no blob store. Lost ones are left out."""
         if self._task.steps is None:
             return None
         found = []
@@ -395,7 +397,7 @@ def _ignore(message: object) -> None:
 
 @lru_cache(maxsize=16)
 def _readable(study: str, read: tuple[str, ...], directory: str, surroundings: tuple[str, ...]) -> ReadablePaths:
-    """The folders are searched once for each study, unless the home folder or `sys.path` changes."""
+    """The paths that a study may read. They are cached for each study, home folder and `sys.path`."""
     return ReadablePaths.of(read, directory)
 
 

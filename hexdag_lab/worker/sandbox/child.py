@@ -151,6 +151,7 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver
 def _enter_sandbox(
     job: Job, sandbox: Sandbox, directory: str, folder: Path, supervisor: socket.socket
 ) -> RequestObserver:
+    """Confines this process: private folders, Landlock and seccomp. Returns the observer of its requests."""
     readable, abi, temporary = job.readable, landlock.version(), str(folder / "tmp")
     assert readable is not None
     log_missing_variables(log := RequestLog(str(folder / REQUESTS)))

@@ -116,6 +116,7 @@ class Restrictions:
         return tuple(_merged(denials))[:MOST_DENIALS]
 
     def _explains(self, request: LoggedRequest, error: str, paths: list[str]) -> bool:
+        """Whether a logged request for a file, a variable or the network is a likely cause of `error`."""
         match request.kind:
             case "shared_memory":
                 return bool(_OF_SHARED_MEMORY.search(error))
@@ -133,6 +134,7 @@ class Restrictions:
         return request.name in paths
 
     def _checked(self, request: LoggedRequest) -> Iterator[Denial]:
+        """Yields the denials that a logged request amounts to; none if it was allowed."""
         match request.kind:
             case "variable" | "key" if request.name in self.variables and re.fullmatch(r"[^\s=]+", request.name):
                 yield Denial("variable", request.name)
@@ -164,6 +166,7 @@ class Restrictions:
         return os.path.exists(path)
 
     def _named_by(self, error: str, paths: list[str], known: list[Denial]) -> Iterator[Denial]:
+        """Yields the denials that only the text of `error` reveals, beyond those that are `known`."""
         kinds = {denial.kind for denial in known}
         has_cache = any(_CACHE.match(denial.name) for denial in known)
         if _OF_NETWORK.search(error) and not (self.sandbox.network or has_cache):

@@ -111,6 +111,7 @@ def checked_preview(data: bytes) -> dict[str, Any]:
 
 
 def _shown(part: _ShownPart, depth: int) -> dict[str, Any]:
+    """Validates one part of a preview and returns it as plain data. Of an unknown kind, only the text stays."""
     if part.kind not in _DATA or (part.kind == "parts" and not depth):
         awaited = part.text.startswith(PENDING_TEXT)  # readers would wait for another preview
         return {"kind": "none", "text": "" if awaited else part.text, "data": None}

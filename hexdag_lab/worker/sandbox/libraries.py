@@ -114,7 +114,7 @@ def move_by_copying() -> None:
 
 
 def _find_libraries_in_forks(threadpoolctl: Any) -> None:
-    """Only the first process can read /proc/self, so forks ask the loader."""
+    """Makes threadpoolctl ask the loader in forks, because only the first process can read /proc/self."""
     os.register_at_fork(after_in_child=lambda: setattr(threadpoolctl, "_HAS_PROCFS", False))
 
 
@@ -124,7 +124,7 @@ def _save_no_compiled_code(caching: Any) -> None:
 
 
 def _refuse_to_spawn(spawn: Any) -> None:
-    """A new interpreter cannot find unnamed semaphores, and its pool would hang."""
+    """Makes the start method "spawn" raise. A new interpreter cannot find unnamed semaphores, and would hang."""
 
     def launch(*_: object) -> None:
         raise PermissionError(errno.EACCES, 'the start method "spawn" needs shared memory')

@@ -54,6 +54,7 @@ class GroupUsage:
         return None
 
     def _of_processes(self) -> Limit | None:
+        """The limit on processes or on memory that the group exceeds, if any."""
         members = group_members(self._group)
         if len(members) > MOST_PROCESSES:
             return "processes"

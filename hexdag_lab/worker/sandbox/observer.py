@@ -277,7 +277,7 @@ class RequestObserver:
             self._log.add("probe", original or path, routine=routine)
 
     def _write(self, asker: Asker, path: str, *, keeps_content: bool | None = None) -> None:
-        """`keeps_content`: whether the file's content is needed afterwards; None if only its name changes."""
+        """Prepares a write and logs it if denied. `keeps_content`: is the content needed later? None for a rename."""
         original = self._stand_in.original(path)
         if original is not None:
             self._stand_in.reach(original, writing=True)

@@ -101,6 +101,7 @@ def program(machine: str, abi: int, *, network: bool, gpu: bool = False, asks: b
 
 
 def _rules(abi: int, network: bool, gpu: bool, asks: bool) -> Iterator[tuple[str, Program]]:
+    """Yields the seccomp filter as pairs: the names of system calls, and the program that answers them."""
     yield _DENIED, _answer(_DENY)
     yield _IGNORED, _answer(_IGNORE)
     yield _RECENT_ALLOWED, _answer(_ALLOW)

@@ -97,6 +97,7 @@ class _ForkServer:
                 self._kill(pid)
 
     def _hear(self, pid: int, source: object) -> None:
+        """Handles a child's ready descriptor: a request to kill it, its seccomp listener, or a signal to decide."""
         forked = self._children[pid]
         if source is forked.control:  # the worker wants no more of this attempt
             self._kill(pid)
@@ -156,6 +157,7 @@ class _ForkServer:
         return pid
 
     def _check(self) -> None:
+        """Reaps the children that have ended, kills those over a limit, and tells their workers."""
         with suppress(ChildProcessError):
             while (ended := os.waitpid(-1, os.WNOHANG))[0]:
                 if ended[0] in self._children:

@@ -28,7 +28,7 @@ _CLASSES = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, p
 
 
 def evaluate_annotation(function: Callable[..., Any], annotation: Any, value: Any = None) -> Any:
-    """`value` is one that it describes."""
+    """Evaluates an annotation that is a string; `UNKNOWN` if that fails. `value` lends the name of its class."""
     if not isinstance(annotation, str):
         return annotation
     # A pickled function has only the globals that its code reads.

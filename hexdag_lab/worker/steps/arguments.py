@@ -126,6 +126,7 @@ def _simplified(value: Any) -> Any:
 
 
 def _content_of(value: Any) -> Any:
+    """The data inside a model, dataclass, array, table or user's object; for a secret, only a digest."""
     kind = type(value)
     package = package_of(kind.__module__)
     if hasattr(kind, "get_secret_value"):

@@ -99,7 +99,7 @@ _signatures = WeakKeyDictionary[FunctionType, tuple[CodeType, inspect.Signature]
 
 
 def _signature_of(function: Callable[..., Any]) -> inspect.Signature:
-    """That of a plain function is read once, and again if a reload has replaced its code."""
+    """The signature of `function`. For a plain function it is cached until a reload replaces its code."""
     if not isinstance(function, FunctionType):
         return inspect.signature(function)
     known = _signatures.get(function)
@@ -211,6 +211,7 @@ class BoundCall:
         return BoundCall(self.function, self.name, self.options, bound.args, bound.kwargs)
 
     def _call_with_some(self, callback: Callable[..., Any]) -> Any:
+        """Calls an option such as `approve=` with those arguments of the tool call that it has parameters for."""
         parameters = inspect.signature(callback).parameters
         values = {TOOL_NAME: self.name, **self._values, **self._flat()}
         if TOOL_NAME not in self._parameters and self.add_text is not None:  # a model could make up that argument

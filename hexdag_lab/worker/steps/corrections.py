@@ -64,6 +64,7 @@ def _type_of(call: BoundCall, name: str, value: Any) -> Any:
 
 
 def _schema_of(call: BoundCall, name: str, value: Any) -> dict[str, Any] | None:
+    """The JSON schema for an approver's correction of the argument `name`; None if it cannot be edited."""
     if name in call.schemas and _is_plain(value):
         return dict(call.schemas[name])
     annotation = _type_of(call, name, value)
@@ -95,7 +96,7 @@ def _survives_json(annotation: Any, value: Any) -> bool:
 
 
 def _schema_like(value: Any) -> dict[str, Any]:
-    """Without an annotation, a text stays a text, and a number a number."""
+    """The JSON schema for an argument without an annotation: a text stays a text, and a number a number."""
     if value is None:
         return {}
     return {"type": "number" if type(value) is int else JSON_TYPES[type(value)]}
@@ -138,7 +139,7 @@ def _with_note(call: BoundCall, result: Any, note: str) -> Any:
 
 
 def _note_on(correction: Correction) -> str:
-    """The model's next request has this text, so other words would make recorded runs pay for that again."""
+    """Tells the model of a correction. Keep these words: others would make recorded runs pay for calls again."""
     values = ", ".join(f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in correction.values.items())
     note = f"An approver has corrected this call: it ran with {values} instead of what you asked for."
     return f"{note} The reason: {correction.reason}" if correction.reason else note

@@ -153,7 +153,7 @@ def is_dry_child() -> bool:
 
 
 def parent_terms() -> GuardTerms:
-    """Once the node or item has ended, nothing is allowed."""
+    """Reads what the parent process allows this child to send. Once its node or item has ended, that is nothing."""
     path = os.environ[CHILD_FILE]
     with suppress(OSError), Path(path).open(encoding="utf-8") as file:
         return GuardTerms(**json.loads(file.readline()))

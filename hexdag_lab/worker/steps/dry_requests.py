@@ -96,6 +96,7 @@ class _Guard:
         pass
 
     def admit(self, request: Outgoing) -> None:
+        """Lets a request pass, lists it as really sent, or refuses it by raising."""
         if (call := request.model_request) is not None:
             if self._scope is None or request.library not in _TAPPED_LIBRARIES:
                 self.admit_model_call(call)
@@ -117,7 +118,7 @@ class _Guard:
         self._name_as_sent(request.name, what, self._fix_for(host))
 
     def admit_model_call(self, call: ModelRequest) -> None:
-        """A provider may act for its caller. `allow=` opens an MCP server, but never a customer's conversation."""
+        """Guards a model call with which the provider may act. `allow=` opens an MCP server, never a conversation."""
         for server in call.format.remote_servers(call.body):
             host = Outgoing("", "POST", server.url).host
             if self._terms.allows(server.url):
@@ -176,7 +177,7 @@ class _Guard:
 
 
 def _is_exporter() -> bool:
-    """Only the function with which the thread has begun counts, because tracers also wrap the user's code."""
+    """Whether this thread exports traces. Only its first function counts, since tracers also wrap the user's code."""
     modules = [frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(None)]
     first = next((name for name in reversed(modules) if name not in ("threading", "ipykernel.ipkernel")), "")
     return f"{first}.".startswith(_EXPORTERS)

@@ -108,7 +108,7 @@ class EarlierCase:
         return [_action_of(record, self._reader.read) for record in self._content.actions]
 
     def __getstate__(self) -> dict[str, Any]:
-        """A stored copy has no lab to ask, so it has all its parts."""
+        """Reads all parts for pickling, because a stored copy has no lab to ask."""
         return {name: getattr(self, name) for name in ("key", "value", "state", "results", "actions", "received_by")}
 
     def __repr__(self) -> str:

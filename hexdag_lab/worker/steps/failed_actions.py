@@ -66,7 +66,7 @@ def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: boo
 
 
 def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:
-    """A refund may be paid before its notice is refused. To ask would stop the programs that only log in first."""
+    """Warns if an action raised after an accepted write. Asking instead would stop programs that only log in first."""
     if outcome.state != "raised" or outcome.doubt or inside.requests is None or inside.requests.is_stopped:
         return
     writes = (each for each in inside.requests.writes if each.method not in IDEMPOTENT_METHODS)
@@ -82,7 +82,7 @@ def _is_accepted(write: Outgoing) -> bool:
 
 
 def _why_by_errors(errors: Sequence[BaseException], requests: Sequence[Outgoing]) -> str:
-    """For clients whose requests the lab does not see."""
+    """Why a failed action may have acted, judging by its exceptions, for clients whose requests the lab misses."""
     seen = {each.status for each in requests}
     for cause in errors:
         names = {kind.__name__ for kind in type(cause).__mro__}
@@ -96,6 +96,7 @@ def _why_by_errors(errors: Sequence[BaseException], requests: Sequence[Outgoing]
 
 
 def _why_by_writes(writes: Sequence[Outgoing]) -> str:
+    """Why a failed action may have acted, judging by the writes that it sent; empty if nothing suggests so."""
     for write in writes:  # an SDK's own retry may be refused after its first try was taken
         if write.status in UNCERTAIN_STATUSES:
             return f"the server answered with HTTP {write.status}"

@@ -115,7 +115,7 @@ def _hook_threads() -> None:
 
 @cache
 def _hook_queue(kind: Any) -> None:
-    """`_put` and `_get` run under the queue's lock, and also for a thread that was waiting before the first test."""
+    """Makes queued items carry their test's scope. `_put` and `_get` hold the lock, and cover earlier waiters too."""
     put, get = kind._put, kind._get
 
     @wraps(put)

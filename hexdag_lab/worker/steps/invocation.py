@@ -83,6 +83,7 @@ class Invocation:
         return read_injected(self._injections, self._attempt.secrets, self._scope.root.fresh_values)
 
     def _check_place(self) -> None:
+        """Raises if this call is not allowed here, as with an action inside a read-only tool."""
         scope, name, function = self._scope, self._call.name, self._call.function
         if self._is_action and scope.is_read_only:
             text = f"{scope.tool} is read_only, so it may run again, but it calls the action {name}"
@@ -124,6 +125,7 @@ class Invocation:
         return ending
 
     async def _until_decided(self, calls: CallScope, number: int) -> ToolEnding:
+        """Announces the call and does as the lab answers, until it has been run, replayed or rejected."""
         runs, is_unreadable = 0, False
         while True:
             handle = self._announce(calls, number, is_unreadable=is_unreadable)
@@ -151,7 +153,7 @@ class Invocation:
             is_unreadable = True
 
     def _for_caller(self, ending: ToolEnding, correction: Correction | None) -> ToolEnding:
-        """The record has the tool's own result, so that a mistake in `edited=` can be fixed afterwards."""
+        """Applies `edited=` to a corrected call's result. The record keeps the original, so it can be fixed later."""
         if correction is None or ending.error is not None:
             return ending
         try:
@@ -169,7 +171,7 @@ class Invocation:
         }
 
     def _is_further_pass(self, place: StepPlace | None) -> bool:
-        """In a further pass, any action may differ from what was done, and need a vote."""
+        """Whether this is a retry or a restart, in which any action may differ from what was done, and need a vote."""
         if place is not None and place.failures:
             return True
         if place is not None and place.stage:
@@ -237,7 +239,7 @@ class Invocation:
         }
 
     def _params(self) -> str:
-        """A new parameter is an edit, such as a new prompt. But it may also be the customer in injected `deps`."""
+        """The id of the node's parameters, if the tool may see them, as in injected `deps`; otherwise empty."""
         may_see_them = self._identity.has_hidden_inputs or self._code().reads_state
         return self._attempt.input_ids.params if may_see_them else ""
 
@@ -378,6 +380,7 @@ class Invocation:
         return ToolEnding(value)
 
     async def _in_sandbox(self) -> ToolEnding:
+        """Replays an action from the run's record if its inputs are the same; otherwise uses its stand-in."""
         scope, identity = self._scope, self._identity.identity
         key = step_key(identity, next(scope.counts.setdefault(identity, count())))
         if (scope.name, key) not in self._attempt.recorded:

@@ -32,7 +32,7 @@ class PlannedAction(Invocation):
         return "planned"
 
     def _code(self) -> ToolCode:
-        """Its digest is that of the stand-in. An empty one lets the stand-in run in each pass."""
+        """The tool's code with the digest of its stand-in. An empty digest lets the stand-in run in each pass."""
         stand_in, known = self._call.options.dry_run, self._attempt.stand_in_digests
         if not isinstance(stand_in, FunctionType):
             return super()._code()._replace(digest="")
@@ -66,7 +66,7 @@ class PlannedAction(Invocation):
         return result
 
     def _outcome(self, calls: CallScope, inside: StepScope, ending: ToolEnding, seconds: float) -> StepOutcome:
-        """Nothing has acted, so no error leaves a doubt."""
+        """The outcome of the stand-in. It is never in doubt, because nothing has acted."""
         if ending.is_pause or ending.is_interrupted:
             return StepOutcome("raised", error="its stand-in was interrupted", seconds=seconds)
         is_kept = calls.attempt.settings.models.text and not (calls.refusal or self._attempt.signal)

@@ -147,7 +147,7 @@ class AttemptSteps:
         return True
 
     def note_withdrawn(self) -> None:
-        """An attempt with side effects is left to finish, unless it waits."""
+        """Ends a withdrawn attempt that waits or may have acted. One with `effects=` may finish, unless it waits."""
         if self.calls is None:
             return
         self.calls.may_wait = False
@@ -164,7 +164,7 @@ class AttemptSteps:
             self.withdrawal.interrupt()  # a background task would swallow the signal, and the node would hang
 
     def join_waiting_threads(self) -> None:
-        """After a signal, their `finally` blocks must run before another run has the folder."""
+        """After a signal, lets waiting threads run their `finally` blocks before another run has the folder."""
         if self.signal is None:
             return
         end = time.monotonic() + MAX_UNWINDING
@@ -271,6 +271,7 @@ class StepScope:
         self.tools.clear()
 
     def _withdraw_requests(self) -> None:
+        """Tells the lab that this pass no longer waits for its undecided steps."""
         calls = self.calls
         if calls is None or calls.place is None:
             return
@@ -284,7 +285,7 @@ class StepScope:
             calls.attempt.put(calls.place)
 
     def resume(self) -> None:
-        """The node has read its checkpoint, and goes on from there."""
+        """Marks this pass as continuing from the checkpoint that the node has read."""
         calls = self.calls
         if calls is not None and calls.place is not None and self.attempt.task.saved is not None:
             calls.place = replace(calls.place, is_resumed=True)

@@ -37,7 +37,7 @@ class SentRequests:
         self._missing_keys = set(self._earlier_keys)
 
     def admit(self, request: Outgoing) -> None:
-        """Once all earlier POSTs were repeated, a further write is new work."""
+        """Stops a repeat at its first new POST, unless all earlier ones were repeated: then a write is new work."""
         if not (self._missing_keys or self.is_stopped) or not _is_write(request):
             return
         if request.method not in IDEMPOTENT_METHODS and key_of(request) not in self._earlier_keys:

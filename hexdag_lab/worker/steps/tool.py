@@ -159,6 +159,7 @@ def _wrap(function: Callable[..., Any], options: ToolOptions, given_name: str | 
 def call_tool(
     function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Any:
+    """Calls a sync tool: its stand-in if one applies, as a recorded step in a node, or else directly."""
     call = BoundCall(function, name, options, args, kwargs)
     if stand_in := _stand_in_for(call):
         return stand_in()
@@ -283,7 +284,7 @@ def _check_options(name: str, function: Callable[..., Any], options: ToolOptions
 
 
 def _check_edited(name: str, edited: Callable[..., Any]) -> None:
-    """Otherwise the mistake would show only after the action has run."""
+    """Raises unless `edited=` is a sync function of two values, or that would show only after the action."""
     if is_async(edited):
         raise SchemaError(f"{name}: edited= cannot be async; use a plain function")
     try:

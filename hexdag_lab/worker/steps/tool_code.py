@@ -111,6 +111,7 @@ def _instructions_of(code: CodeType) -> list[Any]:
 
 
 def _named_by(value: Any, skipped: frozenset[str]) -> list[Any]:
+    """The globals, methods and enclosed functions that the code of `value` refers to."""
     if inspect.ismethod(value):
         return [value.__func__]
     if isinstance(value, type):

@@ -139,7 +139,7 @@ def _pydantic_functions(toolset: Any, mark: MarkFunction) -> Any:
 
 
 def _pydantic_toolset(toolset: Any, mark: MarkFunction) -> Any:
-    """A toolset may replace itself for each run, which would drop a patched method. A wrapper stays around it."""
+    """Wraps a toolset to mark its calls. A patched method would be lost, as it may replace itself for each run."""
     wrapper = sys.modules["pydantic_ai.toolsets"].WrapperToolset
     kind = make_dataclass("MarkedToolset", ["marked"], bases=(wrapper,), namespace={"call_tool": _call_in_toolset})
     return kind(toolset, mark(_relay(_call_server), type(toolset).__name__))
@@ -160,7 +160,7 @@ async def _call_server(_tool: ServerTool, /, **arguments: Any) -> Any:
 
 
 def _mcp_client(client: Any, mark: MarkFunction) -> Any:
-    """A connection cannot be copied, so it is marked in place. A cell that runs again replaces the mark."""
+    """Marks an MCP client's calls in place, as a connection cannot be copied. Marking again replaces the mark."""
     call_tool = client.call_tool
     if isinstance(call_tool, partial) and call_tool.func is _call_through_client:
         call_tool = call_tool.args[0]

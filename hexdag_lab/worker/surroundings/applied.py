@@ -88,6 +88,7 @@ class AppliedSettings:
         self._imported(None)
 
     def _imported(self, new: ModuleType | None) -> None:
+        """After an import, applies the settings whose modules have now finished loading."""
         name = "" if new is None else new.__name__
         has_new_state = False
         # The state is that after all imports, which may still add to a registry.

@@ -62,6 +62,7 @@ def read(known: Iterable[AssignedSetting] = ()) -> tuple[AssignedSetting, ...]:
 
 
 def _setting(place: SettingPlace, how: SettingAssignment, is_own: bool) -> AssignedSetting | None:
+    """Captures an assigned setting for workers: its pickled value, or that it is lost. None if it is irrelevant."""
     importers = tuple(sorted(how.importers))
     blank = AssignedSetting(
         place,

@@ -200,6 +200,7 @@ class _Content(ContentDigest):
 
 
 def _values(loaded: LoadedCode) -> _Values:
+    """A digest of each variable that the node's code can reach, by namespace and name."""
     reading, found = Reading(), _Values()
     holders, seen = dict[int, Any](), dict[int, Any]()
     _Content([loaded.fn, loaded.when, loaded.on_error], reading, holders).digest()

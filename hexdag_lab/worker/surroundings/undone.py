@@ -56,6 +56,7 @@ class UndoneSettings:
         return say_after_warnings
 
     def _compare(self, function: str) -> Iterator[RunNotice]:
+        """Yields a warning for each setting that `function` has made in an earlier run, and that is missing now."""
         for place, read in list(self._readers.items()):
             before, value = self._values[place], read()
             self._values[place] = value
@@ -70,7 +71,7 @@ class UndoneSettings:
 
 
 def _content_at(place: SettingPlace) -> Any:
-    """A container may be changed in place, so it is copied."""
+    """The value of a setting. A container is copied, because it may be changed in place."""
     value = value_at(place)
     return next((kind(value) for kind in CONTAINERS if isinstance(value, kind)), value)
 

@@ -141,7 +141,7 @@ def _globals_changed_by(definition: ast.stmt) -> Iterator[str]:
 
 
 def _changed_before_bound(body: Sequence[ast.stmt]) -> set[str]:
-    """After `df = df.copy()`, a change of `df` stays in the function."""
+    """The variables that `body` mutates before it rebinds them. After `df = df.copy()`, a change stays local."""
     changed = set[str]()
     bound = set[str]()
     for node in body:

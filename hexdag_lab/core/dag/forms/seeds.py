@@ -245,7 +245,7 @@ class _WithoutSeeds(ast.NodeTransformer):
         return self.generic_visit(ast.arguments([], [], node.vararg, names, [pair[1] for pair in kept], node.kwarg, []))
 
     def visit_Import(self, node: ast.Import) -> ast.AST | None:
-        """A package may only be imported to be seeded. Any other use of it shows in the code."""
+        """Drops imports, except aliases: a package may be imported only to be seeded, and any other use shows."""
         node.names = [alias for alias in node.names if alias.asname and alias.asname not in self._variables]
         return node if node.names else None
 

@@ -18,7 +18,7 @@ from .limits import counts_dollars
 
 
 def renew_if_due(step: Step) -> None:
-    """If time or nodes are short too, the run pauses again before it starts anything, and asks only for those."""
+    """Renews a daily budget after midnight, and resumes the run. It pauses again if time or nodes are short too."""
     state = step.state
     if state.day is None or state.budget is None or step.at < state.day.ends_at or state.finished:
         return

@@ -36,7 +36,7 @@ def _cost_of_calls(state: RunState, node: str, item: object) -> Fraction:
 
 
 def _cost_of_ended_stages(state: RunState, case: CaseRecord) -> Fraction:
-    """A stage is charged its calls, or its `cost=` if that is more."""
+    """What a case's ended stages are charged: for each, its calls, or its `cost=` if that is more."""
     nodes = state.versions[case.version - 1].dag.nodes
     total = FREE
     for stage, result in case.results.items():

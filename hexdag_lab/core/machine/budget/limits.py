@@ -20,7 +20,7 @@ from .item_costs import remaining_cost
 
 
 def clocked(state: RunState, stopped: float, since: float | None) -> RunState:
-    """With the time that the run has been running until `stopped` written down, and running on since `since`."""
+    """Adds the running time up to `stopped` to the budget's clock, and restarts that at `since`, unless None."""
     ran = state.ran if state.since is None else state.ran + max(0.0, stopped - state.since)
     return state._replace(ran=ran, since=since)
 

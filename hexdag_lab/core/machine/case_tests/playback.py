@@ -178,7 +178,7 @@ class Playback:
         return None
 
     def _receive_for(self, intent: StepIntent) -> StepEntry | None:
-        """As after a restart, messages and silences come in their order, whichever stage reads them."""
+        """The next recorded message or timeout for `ctx.receive`, in their order, whichever stage reads them."""
         position = self._receives_read + intent.number
         if position < len(self._receives):
             return self._receives[position]

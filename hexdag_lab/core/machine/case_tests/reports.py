@@ -81,7 +81,7 @@ def follow_pool(step: Step, m: ms.Attach | ms.WorkerSeen) -> None:
 
 
 def _decide_calls(step: Step, test: PastCaseTest, report: CallReport) -> tuple[CallGrant, ...]:
-    """A report is repeated until it is answered, so only the calls that have a reservation are charged."""
+    """Charges the ended model calls, and answers the new ones. Reports repeat, so only reserved calls are charged."""
     assert test.job is not None
     reserved = test.job.reserved
     ended = {receipt.id: receipt.cost for receipt in report.receipts} | dict.fromkeys(report.unsent, FREE)

@@ -93,7 +93,7 @@ def choose_cases(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
 
 
 def _one_of_each_group(queue: QueueState, keys: Iterable[str], *, taken: Iterable[str]) -> Iterator[str]:
-    """The cases of a group are alike, so a verdict must not count them as independent."""
+    """Yields at most one key for each group not yet `taken`: a group's cases are alike, and not independent."""
     groups = {case.group for case in map(queue.case, taken) if case is not None}
     for case in filter(None, map(queue.case, keys)):
         if not case.group or case.group not in groups:

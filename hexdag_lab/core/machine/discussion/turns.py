@@ -65,7 +65,7 @@ def tell(step: Step, m: ms.TellAgent) -> None:
 
 
 def may_tell(state: RunState, name: str) -> bool:
-    """Only people may, because a model takes the message as an instruction."""
+    """Whether `name` may send an agent a message. Only people may, because a model takes it as an instruction."""
     seat = state.seats.get(name)
     return seat is not None and seat.human and seat.role is not Role.OBSERVER
 

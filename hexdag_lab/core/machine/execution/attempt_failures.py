@@ -110,10 +110,7 @@ def _give_up(step: Step, node: str, failure: Failure, seconds: float) -> None:
 
 
 def _fail(step: Step, node: str, failure: Failure, seconds: float) -> None:
-    """Fails a node for good, and blocks the nodes downstream.
-
-    With `may_fail`, skips only those that need its result.
-    """
+    """Fails a node for good and blocks those downstream; with `may_fail`, skips only those that need its result."""
     optional, version = step.state.dag.entries[node].spec.may_fail, step.state.version
     starved = _starved(step.state, node) if optional else ()
     step.emit(ev.NodeFailed, node=node, version=version, failure=failure, seconds=seconds)

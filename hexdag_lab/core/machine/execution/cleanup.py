@@ -37,7 +37,7 @@ def cleanups_after(state: RunState, change: Changeset) -> FrozenDict[str]:
 
 
 def cleanup_ready(state: RunState) -> RunState:
-    """With each clean-up ready if nothing above it is left to do, and waiting if something is."""
+    """Makes each clean-up node ready if all nodes upstream of it have ended, and waiting otherwise."""
     found, nodes, ready, again = dict(state.cleanups), state.nodes, [], []
     for name, open_ in state.cleanups.items():
         rec = nodes[name]
@@ -91,7 +91,7 @@ def to_clean_up(state: RunState) -> tuple[str, ...]:
 
 
 def without_rest(state: RunState, by: str, kept: Collection[str] = ()) -> RunState:
-    """With all cancelled that is not settled, but some nodes."""
+    """Cancels all unsettled nodes except those in `kept`."""
     nodes = state.nodes
     for name, rec in state.nodes.items():
         if rec.state not in SETTLED and name not in kept:

@@ -52,7 +52,7 @@ def turn(state: RunState, name: str) -> tuple[int, ...]:
 
 
 def queued(state: RunState, names: Iterable[str]) -> RunState:
-    """With these nodes in the frontier or in their lanes."""
+    """Queues these nodes for submission: in the frontier, or in the lane that limits their concurrency."""
     places: dict[str, list[HeapItem]] = {}
     for name in names:
         places.setdefault(lane_of(state, state.dag.entries[name].spec), []).append((turn(state, name), name))
@@ -68,7 +68,7 @@ def queued(state: RunState, names: Iterable[str]) -> RunState:
 
 
 def taken_out(state: RunState, taken: int, from_lanes: Mapping[str, int], submitted: Iterable[str]) -> RunState:
-    """Without the first ones of the frontier and of some lanes; those that were submitted are at work in theirs."""
+    """Pops the first nodes off the frontier and the lanes, and counts the `submitted` ones as running there."""
     frontier = state.frontier
     for _ in range(taken):
         if frontier is not None:
@@ -86,7 +86,7 @@ def taken_out(state: RunState, taken: int, from_lanes: Mapping[str, int], submit
 
 
 def counted_in(state: RunState, submitted: Iterable[str]) -> RunState:
-    """With these nodes, which are in the pool, at work in their lanes."""
+    """Counts these submitted nodes against the concurrency limits of their lanes."""
     lanes = dict(state.lanes)
     for name in submitted:
         lane = lane_of(state, state.dag.entries[name].spec)
@@ -97,7 +97,7 @@ def counted_in(state: RunState, submitted: Iterable[str]) -> RunState:
 
 
 def requeued(state: RunState, agent: str) -> RunState:
-    """With an agent's nodes in their new lanes, after it has become `serial` or has ceased to be."""
+    """Moves an agent's nodes to their new lanes, after it has become `serial` or has ceased to be."""
     own = {name: rec for name, rec in state.nodes.items() if state.dag.entries[name].spec.agent == agent}
     state = counted_in(state, [name for name, rec in own.items() if rec.submitted])
     return queued(state, [name for name, rec in own.items() if not rec.submitted and not rec.unsent])

@@ -88,7 +88,7 @@ def _sent_away(rec: NodeRecord, to: str) -> NodeRecord:
 
 
 def on_their_way(state: RunState) -> RunState:
-    """Without the moves of nodes whose attempt has ended."""
+    """Drops the pending moves of nodes whose attempt has ended."""
     left = {name: moving for name, moving in state.moves.items() if _runs(state, name)}
     return state if len(left) == len(state.moves) else state._replace(moves=FrozenDict(left))
 
@@ -113,7 +113,7 @@ def lease_awaited(state: RunState, e: ev.LeaseAwaited) -> RunState:
 
 
 def without_ended(before: RunState, after: RunState) -> RunState:
-    """Without the claims of attempts that have ended, and of nodes that are not about to run any more."""
+    """Drops the lease claims of ended attempts, and of nodes that are no longer about to run."""
     kept = {node: claim for node, claim in after.claims.items() if _lasts(node, claim, before, after)}
     if len(kept) == len(after.claims):
         return after

@@ -107,7 +107,7 @@ def _awaited(state: RunState) -> set[str]:
 
 
 def with_freed(before: RunState, after: RunState, event: ev.AnyEvent) -> RunState:
-    """With the nodes back in the queue that an event may have freed. Those that are still held are dropped again."""
+    """Queues the nodes again that `event` may have freed from a hold. Those still held are dropped later."""
     if isinstance(event, ev.HoldEnded):
         above = {event.node}
     elif type(event) in _FREEING:
@@ -124,7 +124,7 @@ def _is_idle(state: RunState, node: str) -> bool:
 
 
 def with_new_time(state: RunState, at: float, agent: str | None = None) -> RunState:
-    """With the seconds of one agent, or of all, counted from `at`: it has only now come to its next event."""
+    """Restarts the timers of the holds of one agent, or of all, at `at`, when it comes to its next event."""
     renewed = (hold._replace(since=at) if agent in (None, hold.agent) else hold for hold in state.holds)
     return state._replace(holds=tuple(renewed)) if state.holds else state
 

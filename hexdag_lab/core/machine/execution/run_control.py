@@ -92,7 +92,7 @@ def move_now(step: Step, node: str, to: str, why: str, afresh: bool = False) -> 
 
 
 def pause(step: Step, by: str, short: Budget | None = None) -> None:
-    """No more attempts start; running ones finish. `short`: the missing part of the budget, if that is the reason."""
+    """Pauses the run: no attempt starts, and running ones finish. `short` is what the budget lacks, if that is why."""
     step.emit(ev.RunPaused, by=by, short=short, in_dollars=short is not None and counts_dollars(step.state))
     if short is None or short.seconds is not None:  # otherwise the submitted attempts are within the budget
         step.hold()

@@ -121,7 +121,7 @@ def _untested(state: RunState, proposal: Proposal) -> CaseReport:
 
 
 def _tone_of(summary: CasesSummary) -> CaseTone:
-    """Only a gain is green."""
+    """The colour of a test's summary: "bad", "warn", none, or "ok", which takes a gain."""
     if summary.broken or summary.verdict == "worse":
         return "bad"
     if summary.running:

@@ -103,7 +103,7 @@ def _why_stage(state: RunState, stage: str, fixes: Mapping[str, str]) -> str | N
 
 
 def _waits_in_groups(state: RunState, stage: str, *, is_first: bool) -> str:
-    """It names no case, because agents read it who may not read cases."""
+    """Counts the cases that wait for a message or their turn. It names none, since agents may not read cases."""
     queue = queue_of(state)
     parts = []
     if listening := queue.count("listening", stage):
@@ -148,7 +148,7 @@ def _item_at(place: StepPlace) -> str:
 
 
 def _waits_in_place(state: RunState, node: str, fixes: Mapping[str, str]) -> str:
-    """For a node of which some steps wait: the oldest request, or else the money or the action that they wait for."""
+    """Says what the steps of a running node wait for: the oldest request, or else money or an earlier action."""
     steps = state.steps
     if decisions := _open_decisions(state, node):
         return decisions
@@ -179,7 +179,7 @@ def _needs_approval(state: RunState, waiting: Sequence[StepEntry]) -> str:
 
 
 def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
-    """For a node below one that an agent looks at: that agent, and what it has come to."""
+    """Says which agent's hold keeps `node` from starting, and what that agent is doing; empty if none does."""
     hold = _holds_by_node(state).get(node) if state.holds and not rec.submitted else None
     if hold is None:
         return ""
@@ -222,7 +222,7 @@ def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:
 
 
 def _undecided(state: RunState, id_: str) -> str:
-    """For a node that waits for a decision: the people or agents who have to decide."""
+    """Says that a node waits for the question or proposal `id_`, and who has to decide it."""
     if id_ in state.questions:
         ask = state.questions[id_].ask
         return f"waits for {f'{_names(ask.to)} to answer' if ask.to else 'an answer'}: {ask.text[:LONGEST_TEXT]}"

@@ -142,7 +142,7 @@ def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
 
 
 def _book_bill(state: RunState, billed: CallReceipt) -> RunState:
-    """Only the figures change. The call keeps its place among the steps, and its answer for a replay."""
+    """Replaces a model call's figures with the billed ones. It keeps its place among the steps, and its answer."""
     entry = state.ledger.entries[billed.id]
     source, old = entry.source, entry.receipt
     state = _book(state, entry._replace(receipt=billed))

@@ -75,7 +75,7 @@ class CallAccount(NamedTuple):
 
     @property
     def charged(self) -> Fraction:
-        """A node is charged its calls, or its `cost=` if that is more."""
+        """What the node is charged: the cost of its calls, or its `cost=` if that is more."""
         return max(self.totals.cost, self.declared) if self.declared else self.totals.cost
 
     @property

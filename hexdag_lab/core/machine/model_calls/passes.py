@@ -36,7 +36,7 @@ class NodePass(NamedTuple):
         return len(self.answered) + sum(bool(entry.receipt.error) for entry in self._last_tries())
 
     def _last_tries(self) -> Iterable[CallEntry]:
-        """A retry is known by its item, or else by its key. With `text=False` a call has no key."""
+        """The last try of each call. Tries are matched by item, or else by key, which `text=False` leaves empty."""
         known = (entry for entry in self.entries if entry.source.item is not None or entry.key)
         return {entry.key if entry.source.item is None else repr(entry.source.item): entry for entry in known}.values()
 

@@ -75,10 +75,7 @@ def _of_queue(state: RunState, rebased: Changeset) -> list[Check]:
 
 
 def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
-    """Checks that each required parameter is still filled after the change.
-
-    Returns the failures, or one passed check.
-    """
+    """Checks that each required parameter is still filled after the change; one passed check if so."""
     assert rebased.target is not None
     touched = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
     inputs, found = inputs_after(state.inputs, rebased), []

@@ -97,7 +97,7 @@ def may_vote(state: RunState, proposal: Proposal, name: str) -> bool:
 
 
 def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, ...]) -> Electorate:
-    """A person who could not change the run alone cannot do so through a study, if there is another person to ask."""
+    """Bars a study's authors from its vote if they could not make the change alone, and another person can vote."""
     people = {seat.id for seat in electorate.seats if seat.human}
 
     def decides_alone(name: str) -> bool:

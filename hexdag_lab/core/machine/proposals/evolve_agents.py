@@ -22,7 +22,7 @@ BY_THE_DESK = "rule"  #: via: a ballot that an agent's function has answered
 
 
 def seated(state: RunState, seat: Seat, seen: int) -> RunState:
-    """With a seat, which sees the events after `seen`."""
+    """Adds or updates a member of the run. Hooks that are new get the events after number `seen`."""
     hooks = {name: upto for name, upto in state.hooks.items() if name != seat.id}
     if seat.hooks is not None:
         hooks[seat.id] = state.hooks.get(seat.id, seen)

@@ -146,7 +146,7 @@ def request_answered(state: RunState, e: ev.RequestAnswered) -> RunState:
 
 
 def signature_used(state: RunState, who: str, proof: Proof | None) -> RunState:
-    """A signature can be used once: later ones of the same signer need a higher counter."""
+    """Records a signature's counter, so that it is used only once: the signer's next needs a higher one."""
     return state if proof is None else state._replace(counters=FrozenDict({**state.counters, who: proof.counter}))
 
 

@@ -206,7 +206,7 @@ def _why(name: str, e: ev.VersionCommitted) -> str:
 
 
 def _forgotten(state: RunState, names: set[str]) -> RunState:
-    """Without the retries of some nodes, and without early results of those that are not in the pool any more."""
+    """Drops the scheduled retries of `names`, and the early results of nodes that are no longer in the pool."""
     return state._replace(
         dues=state.dues.without(names),
         held=FrozenDict({name: item for name, item in state.held.items() if _in_pool(state, name)}),

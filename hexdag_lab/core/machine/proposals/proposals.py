@@ -542,7 +542,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
 
 
 def _settle_late(step: Step, id_: str, at: float) -> None:
-    """If a deadline had passed at that time, it decides, and later ballots do not count."""
+    """Decides a proposal whose deadline had passed by the time `at`, so that later ballots do not count."""
     proposal = step.state.proposals.get(id_)
     if proposal is None or proposal.electorate is None:
         return

@@ -188,7 +188,7 @@ def deadlines(step: Step) -> None:
 
 
 def missing(step: Step, m: ms.AnswererAbsent) -> None:
-    """An agent has no answer."""
+    """Records, once, that an agent has no answer to an open question."""
     found = next((question for question in step.state.open_questions() if question.id == m.question), None)
     if found is not None and m.agent in step.state.seats and all(name != m.agent for name, _ in found.silent):
         about = {"node": found.node, "version": step.state.version, "question": found.id}

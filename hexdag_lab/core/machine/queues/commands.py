@@ -63,7 +63,7 @@ def refusal_of_group(terms: QueueTerms, group: str) -> Refused | None:
 
 
 def _restart_poll(step: Step) -> None:
-    """A poll under way would return its cases without their groups."""
+    """Withdraws a running poll so that it starts again, since it would return its cases without their groups."""
     source = queue_of(step.state).terms.source
     rec = step.state.nodes.get(source)
     if rec is not None and rec.submitted:

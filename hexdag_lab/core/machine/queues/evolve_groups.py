@@ -58,7 +58,7 @@ def _case_received(state: RunState, e: ev.CaseReceived) -> RunState:
 
 
 def _without_stale_calls(case: CaseRecord, *, after: int) -> CaseRecord:
-    """After a retry, a message may come in place of a silence. The calls that follow are then new ones."""
+    """Resets the unanswered receives past `after`: if a retry gets a message instead of a timeout, they are new."""
     waiting = {listener.position for listener in case.listeners}
     for position in range(after + 1, len(case.receives)):
         if not case.receives[position].step and position not in waiting:

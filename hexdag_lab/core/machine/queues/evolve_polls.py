@@ -37,7 +37,7 @@ def poll_started(state: RunState, e: ev.PollStarted) -> RunState:
 
 
 def _without_lookups(state: RunState, node: str) -> RunState:
-    """No poll replays the read-only calls of an earlier one, and their results would fill the memory in weeks."""
+    """Drops a source's finished read-only calls. No later poll replays them, and they would fill the memory."""
     steps = state.steps
     own = state.steps.of_node(node)
     if not own.marked or own.has_asked or node in steps.actors:

@@ -213,7 +213,7 @@ QUEUES: dict[type, Callable[[RunState, Any], RunState]] = {
 
 
 def _without_walkers(before: RunState, state: RunState, e: ev.Event) -> RunState:
-    """A new leader has another pool, so nothing that was known of the old one holds."""
+    """Forgets all walkers and load failures, because a new leader has another pool."""
     queue = queue_of(state)
     for walker in queue.walkers.values():
         queue = _without_walker(queue, walker)
@@ -239,7 +239,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.Event) -> RunSta
 
 
 def _with_row(state: RunState, case: CaseRecord) -> RunState:
-    """For a change that no count or list depends on."""
+    """Replaces a case's row without updating any count or list, for a change that affects none."""
     queue = queue_of(state)
     return state._replace(queue=queue._replace(cases=queue.cases.set(case.key, case)))
 
@@ -252,7 +252,7 @@ def _step_reached(before: RunState, state: RunState, e: ev.StepReached) -> RunSt
 
 
 def _with_scope(case: CaseRecord, place: StepPlace) -> CaseRecord:
-    """Only workers can derive a scope from a key, and the archive has to find them all."""
+    """Notes a step's scope in its case, so that the archive finds it. Only workers can derive it from a key."""
     scope = place.stage, place.scope
     return case if scope in case.scopes else case._replace(scopes=(*case.scopes, scope))
 

@@ -19,7 +19,7 @@ def max_fresh(queue: QueueState) -> int | None:
 
 
 def after_lease(queue: QueueState, keys: tuple[str, ...]) -> QueueState:
-    """`queue` has the rows from before the lease."""
+    """In an outage, makes the first newly begun case the probe. `queue` has the rows from before the lease."""
     if queue.outage is None:
         return queue
     probe = next((key for key in keys if not queue.cases[key].version), queue.outage.probe)
@@ -60,7 +60,7 @@ def allow_probe(queue: QueueState) -> QueueState:
 
 
 def after_repair(queue: QueueState) -> QueueState:
-    """After a change or a retry, the next case is tried at once, and the intervals start over."""
+    """Resets an outage's backoff after a change or a retry, so that the next case is tried at once."""
     if queue.outage is None:
         return queue
     return queue._replace(outage=queue.outage._replace(due=None, tries=0, probe=""))

@@ -39,7 +39,7 @@ def start_if_due(step: Step) -> None:
 
 
 def take_cases(step: Step, m: ms.Succeeded) -> None:
-    """They share a commit with the source's result, so a poll never ends without its cases."""
+    """Adds the cases that a poll has returned, in the commit of its result, so that it never ends without them."""
     if is_source(step.state, m.node) and step.current(m) is not None:
         for batch in m.cases:
             queue = queue_of(step.state)

@@ -21,7 +21,7 @@ MAX_RATING = 10_000  #: characters of a note and its `expect`
 
 
 def may_rate(state: RunState, name: str) -> bool:
-    """Only people may, or an agent could set the bar for its own proposals."""
+    """Whether `name` may rate cases. Only people may, or an agent could set the bar for its own proposals."""
     seat = state.seats.get(name)
     return seat is not None and seat.human and seat.role is not Role.OBSERVER
 
@@ -77,7 +77,7 @@ def set_checks(step: Step, m: ms.SetChecks) -> None:
 
 
 def record_checks(step: Step, m: ms.RecordChecks) -> None:
-    """The test may have been edited while it ran."""
+    """Stores a test function's results on real cases, unless the test was edited while it ran."""
     state = step.state
     is_current = not why_unreachable(state) and any(column.test == m.test for column in queue_of(state).tests)
     is_taken = is_current and bool(m.checks) and all(0 <= number < queue_of(state).total for number, _ in m.checks)

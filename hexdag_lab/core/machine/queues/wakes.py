@@ -18,7 +18,7 @@ def wake_walker(step: Step, walker: Walker, content: Wake) -> None:
 
 
 def wake_cases(step: Step, content: Wake) -> None:
-    """An asking case has given up its place. So it becomes ready, and its walker is told once there is room."""
+    """Resumes the cases of the steps in `content`. One that has given up its place first waits for room."""
     for walker in queue_of(step.state).walkers.values() if content.has_resumed else ():
         wake_walker(step, walker, Wake(has_resumed=True))
     for id_ in content.steps:

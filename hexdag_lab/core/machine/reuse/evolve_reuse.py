@@ -31,7 +31,7 @@ def made(state: RunState, known: Reuse, seq: int) -> Reuse:
 
 
 def node_kept(state: RunState, e: ev.NodeKept) -> RunState:
-    """A result is stored. Earlier versions that have it say so too, so that they can be gone back to."""
+    """Records that a result is stored, also in the earlier versions that have it, so that they can be restored."""
     fence = e.fence or state.nodes[e.node].fence
     versions = list(state.versions)
     for place, version in enumerate(versions):
@@ -47,7 +47,7 @@ def _awaits(rec: NodeRecord | None, fence: int) -> bool:
 
 
 def _with_stored(dag: Dag, nodes: LayeredMap[NodeRecord], e: ev.NodeKept) -> LayeredMap[NodeRecord]:
-    """The result has a digest now, which the recipes of those below it may have lacked."""
+    """Sets a node's stored result, and fills its digest into the downstream recipes that lacked it."""
     rec = nodes[e.node]
     reuse = rec.reuse._replace(seq=e.seq) if rec.reuse.made else rec.reuse
     nodes = nodes.set(e.node, rec._replace(result=e.result, reuse=reuse))

@@ -35,7 +35,7 @@ class AnnouncedQuestion(AnnouncedStep):
         return self._ask(is_again=is_again, diverges=found is not None)
 
     def _renew(self, left: StepEntry) -> StepGrant:
-        """The node would fail of its own timeout. Keep its question open, if it can start again with the answer."""
+        """Keeps a question open after the node's own timeout, if the node can start again with the answer."""
         state, current = self.step.state, self.current
         if not would_fail_run(state, self.node):
             return StepGrant("refuse", why="the run goes on after its failure")
@@ -100,7 +100,7 @@ class AnnouncedQuestion(AnnouncedStep):
         return self.record("done", request=question.id, replays=replays)
 
     def _ask(self, *, is_again: bool, diverges: bool = False) -> StepGrant:
-        """`is_again`: a restart has cost the scope an answer. A further one would do the same, for ever."""
+        """Asks people, and suspends the attempt or waits. With `is_again` it waits: a restart has cost an answer."""
         if (held := self.hold_back(is_in_doubt=diverges)) is not None:
             return held
         if self.intent.ends_attempt and not is_again and self.current.scope.diverged_in != self.current.scope.pass_id:

@@ -102,7 +102,7 @@ def _likeness(recorded: StepIntent, intent: StepIntent) -> tuple[bool, bool, int
 
 
 def _has_taken_record_of(current: ScopePass, entry: StepEntry, intent: StepIntent) -> bool:
-    """A call with other data may have come first. This one must not act again unasked."""
+    """Whether a call with other data came first and took this call's record. It must not then act again unasked."""
     origin = current.state.steps.entries.get(entry.origin, entry)
     if not intent.has_subject_of(origin.intent) or intent.has_exact_subject_of(entry.intent):
         return False

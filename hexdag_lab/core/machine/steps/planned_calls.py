@@ -22,7 +22,7 @@ class DryRunCall(AnnouncedCall):
         return self.record("running", call=self.intent.id)
 
     def _keeps_result_of(self, recorded: StepEntry) -> bool:
-        """A stand-in may make up an id. With a new one, all later model calls would be paid again."""
+        """Whether to replay a stand-in's result. A new made-up id would have all later model calls paid again."""
         now, then = self.intent, recorded.intent
         if not now.code or (now.kind, now.code, now.digest) != (then.kind, then.code, then.digest):
             return False

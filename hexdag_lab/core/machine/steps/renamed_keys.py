@@ -65,7 +65,7 @@ class AnnouncedKey(AnnouncedStep):
                 self._drop_old_requests(node)
 
     def _drop_old_requests(self, node: str) -> None:
-        """They name keys that are gone. Their items will ask again."""
+        """Drops the undecided requests of renamed items, which name the old keys. Those items will ask again."""
         state = self.step.state
         renamed = {old for _, old in self.intent.renames}
         waiting = (entry for entry in state.steps.waiting_in(node) if entry.intent.place.root in renamed)

@@ -69,7 +69,7 @@ def _latest_pass(state: RunState, place: StepPlace) -> ScopeRecord | None:
 
 
 def _is_about_to_begin(state: RunState, place: StepPlace) -> bool:
-    """A report is repeated until it is answered, so a copy may come when its pass has begun, or is over."""
+    """Whether the pass at `place` has yet to begin. Reports repeat, so a copy may come during or after it."""
     case = leased_case(state, place)
     if case is None or case.stage != place.stage:
         return False
@@ -77,7 +77,7 @@ def _is_about_to_begin(state: RunState, place: StepPlace) -> bool:
 
 
 def _held_back(state: RunState, place: StepPlace, report: CallReport) -> dict[str, CallGrant]:
-    """Nothing would release the money for a late copy of a repeated call. One that is still wanted comes again."""
+    """Tells unknown calls at `place` to wait, as a late copy's money would never be freed. Wanted ones come again."""
     if not queue_of(state).terms.group:
         return {}
     ids = (intent.id for intent in report.intents if intent.place == place and not intent.agent)

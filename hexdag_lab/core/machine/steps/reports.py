@@ -69,7 +69,7 @@ def _follow_new_list(step: Step) -> None:
 
 
 def record_outcomes(step: Step, report: StepReport) -> None:
-    """A report is repeated until it is answered, so what is known is skipped."""
+    """Records the ends of steps, skipping known ones, because a report is repeated until it is answered."""
     for end in report.ends:
         entry = step.state.steps.entries.get(end.id)
         if entry is not None and entry.state in ("running", "unknown") and entry.outcome != end.outcome:
@@ -90,7 +90,7 @@ def _record_ends(step: Step, m: ms.CallsReported) -> None:
 
 
 def _is_running(step: Step, m: ms.CallsReported) -> bool:
-    """If a worker is cut off, the pool starts the same attempt on another one, and the first may live on."""
+    """Whether a report is from the running attempt, and not from a copy that lives on in a cut-off worker."""
     rec = step.current(m)
     return rec is not None and rec.is_under_way and rec.runs_on(m.worker) and not rec.unmet
 

@@ -51,7 +51,7 @@ def _passed_over(current: ScopePass, tool: str) -> list[StepEntry]:
 
 
 def _offered_to_others(current: ScopePass, intent: StepIntent) -> set[str]:
-    """A model may ask for several calls at once, and each repeats its own action."""
+    """The earlier actions that other waiting calls are matched with. Parallel calls each repeat their own."""
     waiting = (entry for entry in current.requests() if entry.state == "waiting" and entry.key != intent.key)
     proposals = (current.state.proposals.get(entry.request) for entry in waiting if current.owns(entry))
     return {each.call.earlier.step for each in proposals if each and each.call and each.call.earlier}
@@ -62,7 +62,7 @@ def _values(arguments: str) -> dict[str, Any]:
 
 
 def _wordings(entry: StepEntry) -> set[str]:
-    """After a correction, the model will ask for its own amount again."""
+    """An action's arguments as run and as requested: after a correction, the model will ask for its own again."""
     return {entry.arguments, entry.intent.arguments}
 
 
@@ -86,7 +86,7 @@ def may_repeat(intent: StepIntent, entry: StepEntry) -> bool:
 
 
 def _may_mean_the_same(old: Any, new: Any) -> bool:
-    """This only decides whether to ask, so it is more generous than `is_same_but_for_prose`."""
+    """Whether two arguments may be rewordings. It only decides whether to ask, so it errs towards yes."""
     if isinstance(old, dict) and isinstance(new, dict):
         return all(_may_mean_the_same(old[name], new[name]) for name in old.keys() & new.keys())
     if isinstance(old, list) and isinstance(new, list):

@@ -271,9 +271,7 @@ class AnnouncedCall(AnnouncedStep):
     # -- a new action
 
     def _begin(self) -> StepGrant:
-        """Decides a call that has not acted yet: runs it, unless it needs a vote or departs from what earlier passes
-        did.
-        """
+        """Runs a call that has not acted yet, unless it needs a vote or departs from what earlier passes did."""
         rejected = self.current.scope.progress.rejected.get(self.intent.whole_digest)
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
@@ -321,10 +319,7 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("running", call=call, **fields)
 
     def _put_to_vote(self, left_out: list[StepEntry], earlier: EarlierCall | None = None) -> StepGrant:
-        """Opens a vote on the call and waits for it.
-
-        `left_out` are the earlier actions that this pass has not repeated.
-        """
+        """Opens a vote on the call. `left_out` are the earlier actions that this pass has not repeated."""
         intent = self.intent = replace(self.intent, correction=None)
         differs = bool(left_out or earlier)
         was_asked = self.current.request(intent.key) is not None

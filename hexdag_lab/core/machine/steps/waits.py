@@ -101,7 +101,7 @@ def wake_decided(step: Step, ids: Iterable[str]) -> None:
 
 
 def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
-    """An attempt has said whether all its work waits."""
+    """Parks a node whose attempt reports that all its work waits, and unparks it when that is over."""
     state = step.state
     is_parked = node in state.steps.parked
     if is_parked and not is_idle:
@@ -118,7 +118,7 @@ def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
 
 
 def _drop_passed(step: Step, node: str) -> None:
-    """If an edited scope waits again, it has made all the requests that it makes side by side."""
+    """Drops the old requests that an edited scope has not repeated by the time that it waits again."""
     state = step.state
     waiting = state.steps.waiting_in(node)
     arrived = {entry.intent.place.scope for entry in waiting if has_caller(state, entry)}

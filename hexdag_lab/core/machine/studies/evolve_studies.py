@@ -70,10 +70,7 @@ def _start_clock(study: StudyState, at: float) -> StudyState:
 
 
 def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState:
-    """Queues and counts a new experiment, and notes whether it repeats an earlier one.
-
-    `graph` is its graph's digest.
-    """
+    """Queues and counts a new experiment, and notes whether it repeats an earlier one. `graph` is a digest."""
     study = study._replace(tried=study.tried + 1, queue=(*study.queue, new.id))
     if {new.parent, new.same_as} & study.excluded:
         study = study._replace(excluded=study.excluded | {new.id})

@@ -113,7 +113,7 @@ def _unfit_authors(state: RunState, m: ms.SubmitExperiment) -> NotAllowed | None
 
 
 def _with_handicaps(state: RunState, new: ExperimentRecord) -> ExperimentRecord:
-    """A person or a language model may have reasons for a larger change. A built-in agent has only the score."""
+    """Notes how much a built-in agent's experiment complicates the code. Unlike others, it has only the score."""
     study = study_of(state)
     if new.look or not is_built_in(state, new.by):
         return new

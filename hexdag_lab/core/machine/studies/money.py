@@ -77,7 +77,7 @@ def share_of_search(study: StudyState, limit: Fraction) -> Fraction:
 
 
 def _cost_of_verdict(study: StudyState) -> Fraction:
-    """The search must leave money for the fits of both sides, or the best experiment could get no verdict."""
+    """The money that the search must leave for the fits of both sides, or the best experiment gets no verdict."""
     terms = study.terms
     is_faithful = study.control is not None and study.control.outcome == "faithful"
     if terms.calls.row_callers and (is_faithful or study.control is None):

@@ -202,7 +202,7 @@ def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
 
 
 def _without_settled_seed(state: RunState, proposal: Proposal, evidence: Evidence, model: ModelFacts) -> Evidence:
-    """The plan's findings are about the unchanged file, and the change may have followed their advice."""
+    """Drops the plan's findings about the seed, which are about the unchanged file, if the change has set one."""
     others = tuple(finding for finding in evidence.found if not is_about_seed_of(finding, model))
     new = proposal.changeset.new_specs.get(CELLS)
     if len(others) == len(evidence.found) or new is None:

@@ -244,7 +244,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
 
 
 def _first_fold_rule(state: RunState, experiment: ExperimentRecord, fit: str, name: str) -> FirstFoldRule | None:
-    """Only the node that hands the objective its predictions has one."""
+    """The rule for stopping early after the first fold, for the node that feeds the objective; else None."""
     study = study_of(state)
     reference = reference_of(study, experiment, fit)
     if reference is None or name not in state.dag.dependencies(study.terms.objective):
@@ -258,7 +258,7 @@ def _first_fold_rule(state: RunState, experiment: ExperimentRecord, fit: str, na
 
 
 def _is_read_outside(state: RunState, dag: Dag, name: str) -> bool:
-    """Nobody's pickle is loaded beside the owner's files, or in the lab, which looks for the answers of each row."""
+    """Whether a node's result is read by the lab or beside the owner's files, where no pickle may be loaded."""
     terms = study_of(state).terms
     has_rows = terms.calls.are_made or terms.shares_rows
     return has_rows or any(_reads_files(state, down) for down in dag.dependents(name))

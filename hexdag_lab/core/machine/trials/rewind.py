@@ -56,7 +56,7 @@ class RewoundPass(NamedTuple):
         return "" if self.calls_left else self.why_diverged("calls a model")
 
     def reservation_for(self, call: CallReservation) -> CallReservation:
-        """Without a key, an answer is never replayed in the run: it may be that to another prompt, or a second one."""
+        """Makes the call replay the next recorded answer, if any. It loses its key, so the run never reuses it."""
         ledger, left = self.state.ledger, self.calls_left
         if not left or not is_outermost(call.place):
             return replace(call, key="") if call.key in ledger.answers else call

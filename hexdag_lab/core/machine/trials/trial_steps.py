@@ -81,10 +81,7 @@ def _decide_calls(step: Step, m: ms.CallsReported) -> list[CallGrant]:
 
 
 def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
-    """Decides a tool call or question in a trial.
-
-    A rewound pass replays its steps, and fails if it departs from them.
-    """
+    """Decides a tool call or question in a trial. A rewound pass replays its steps, and fails if it diverges."""
     id_ = _running_trial(step, m)
     if id_ is None:
         return StepGrant("refuse", why=ENDED)

@@ -302,7 +302,7 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
 
 
 def use_results(step: Step, id_: str) -> None:
-    """A proposal is applied: its nodes have the results of its trial, where these hold."""
+    """Gives the nodes of an applied proposal the results of its trial, where those are still valid."""
     trial = step.state.trials.get(id_)
     for event in () if trial is None else _results(step.state, trial):
         fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files", "output")}

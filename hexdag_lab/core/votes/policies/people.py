@@ -175,7 +175,7 @@ def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, 
 
 
 def _opinion_of_people(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
-    """Without a person, a budget would raise itself. As for the call of a tool, a deadline can only reject."""
+    """Lets people alone decide, or a budget would raise itself. As for a tool call, a deadline can only reject."""
     people = tuple(seat.id for seat in electorate.seats if seat.human)
     # Under a quorum, several may have voted by now.
     against = tuple(name for name in people if name in ballots and ballots[name].choice in OBJECTIONS)

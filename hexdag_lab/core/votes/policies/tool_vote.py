@@ -30,7 +30,7 @@ class ToolVote(WrappingPolicy):
 
     @classmethod
     def of(cls, tool_policy: Policy | None, run_policy: Policy) -> ToolVote:
-        """Without a `tool_policy` one person decides: the owner, if no change of the graph passes without them."""
+        """The vote under `tool_policy`. Without one, a person decides: the owner, if all changes need the owner."""
         if tool_policy is not None:
             return cls(tool_policy)
         if isinstance(run_policy, PersonForRisk):

@@ -148,7 +148,7 @@ class Attempts:
             record.task, record.code = task if dask.bundle else None, None
 
     def release(self, attempts: Iterable[AttemptId]) -> None:
-        """The results of these attempts are not needed any more. Dask may still run them."""
+        """Releases the futures of attempts whose results are no longer needed. Dask may still run them."""
         for attempt in attempts:
             record = self._records.get(attempt)
             if record is None or record.dask is None:
@@ -196,7 +196,7 @@ class Attempts:
     # -- reports
 
     def began(self, attempt: AttemptId, message: Started) -> Started:
-        """A worker has started an attempt. If Dask has repeated it, the returned message says so."""
+        """Records an attempt's start. Returns the message, with the reason added if Dask has repeated it."""
         record = self._record(attempt)
         record.to(S.REPEATING if record.made else S.RUNNING)
         self._running[attempt] = record
@@ -216,7 +216,7 @@ class Attempts:
         return replace(message, repeat=record.repeats, why=why)
 
     def succeeded(self, attempt: AttemptId, worker: str) -> str:
-        """A worker has the result of an attempt. Returns the kind of the attempt if its duration is worth recording."""
+        """Records an attempt's success. Returns the attempt's kind if its duration is worth recording."""
         record = self._record(attempt)
         record.to(S.SUCCEEDED)
         self._running.pop(attempt, None)
@@ -225,7 +225,7 @@ class Attempts:
         return kind
 
     def ended(self, attempt: AttemptId) -> bool:
-        """An attempt has ended without a result. Returns whether it had one before."""
+        """Records that an attempt has ended without a result. Returns whether it had one before."""
         record = self._records.get(attempt)
         if record is None:
             return False

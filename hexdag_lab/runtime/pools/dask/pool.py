@@ -141,7 +141,7 @@ class DaskPool:
         await self._connection.close()
 
     async def _scheduler_up(self) -> None:
-        """The scheduler is reachable: submit all waiting attempts."""
+        """Marks the scheduler as reachable, and submits all waiting attempts."""
         if (folder := self._connection.folder) is not None:
             await self._line.open(folder)
         self._up = True
@@ -153,7 +153,7 @@ class DaskPool:
                 self._put(task.run, Lost(time.time(), task.node, task.fence, f"it could not be submitted: {error}"))
 
     def _scheduler_down(self) -> None:
-        """The scheduler is gone: report all its attempts as lost."""
+        """Marks the scheduler as gone, and reports all its attempts as lost."""
         self._up, self._offered = False, (0, 0, ())
         if self._connection.shared and (self._versions.runs or self._attempts.needed):
             fix = "restart it and its workers, or press Ctrl-C and continue without --pool (pool=)"
@@ -498,7 +498,7 @@ class DaskPool:
             await self.submit(tasks, self._read_code)
 
     async def _bypass_bundle(self, bundle: DaskTask) -> None:
-        """A bundle may not end for days. Have all that Dask would start only then submitted again."""
+        """Has the attempts that are queued in or behind a waiting bundle submitted again. It may wait for days."""
         await self._split_bundle(self._attempts.in_bundles(bundle.attempts))
         for attempt in bundle.below:
             if attempt in self._attempts.needed and not self._attempts.has_begun(attempt):

@@ -76,7 +76,7 @@ class TaskBuilder:
             self._code.popitem()[1].release()
 
     def clear(self) -> None:
-        """The cluster is gone, and with it all cached code."""
+        """Forgets the cached code, after the cluster is gone."""
         self._code.clear()
 
 

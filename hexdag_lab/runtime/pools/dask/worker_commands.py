@@ -214,5 +214,5 @@ class GraphVersions:
         self._sent.pop(run, None)
 
     def clear(self) -> None:
-        """The scheduler is gone, and with it everything that was sent."""
+        """Forgets which versions were sent, after the scheduler is gone."""
         self._sent.clear()

@@ -70,7 +70,7 @@ class WorkerTable:
             self._leaving.setdefault(worker.id, "it was retired")
 
     def died(self, address: str, had: Sequence[str]) -> str:
-        """A worker with these nodes has died. Returns its name, or its address if it died before the first look."""
+        """Notes the nodes that a dead worker had. Returns its name, or its address if the name is unknown."""
         if address in self.workers:
             self._assigned[address] = list(had)
         return self._names.get(address, address)
@@ -91,10 +91,7 @@ class WorkerTable:
         return [*self._gone(before), *self._changed_state(before)]
 
     def _worker(self, address: str, row: Mapping[str, Any], nodes: Nodes, timeout: float) -> Worker:
-        """Builds a `Worker` from the scheduler's row.
-
-        It has failed if it was silent for more than `timeout` seconds.
-        """
+        """Builds a `Worker` from the scheduler's row. One that is silent for over `timeout` seconds has failed."""
         id_, metrics, heard = str(row["name"]), row.get("metrics") or {}, self._heard[address]
         here = tuple(sorted(nodes.get(id_, ())))
         others = self._shared and bool((metrics.get("task_counts") or {}).get("executing"))

@@ -136,7 +136,7 @@ def _import(name: str, file: str) -> None:
 
 
 def _prepare_cells() -> None:
-    """It comes first, because some libraries look for a shell when they are imported."""
+    """Starts the worker's IPython shell. This comes first, because some libraries look for one at their import."""
     from hexdag_lab.worker.cell.shell import prepare
 
     prepare()

@@ -369,7 +369,7 @@ class Federation:
                 self._ended(member, (run, message.node, message.fence), getattr(message, "result", None))
 
     def _ended(self, member: RegionPool, attempt: AttemptId, result: ValueRef | None) -> None:
-        """An attempt has ended, with or without a result."""
+        """Keeps an ended attempt's result, or drops the attempt if it has none, and retries the held tasks."""
         self._load.ended(attempt)
         if self._place.get(attempt) == member.name:
             if result is None:
@@ -461,7 +461,7 @@ class Load:
             self.of[region] += 1
 
     def ended(self, attempt: AttemptId) -> None:
-        """An attempt has ended, or will send no more reports."""
+        """Removes an attempt from its region's load, when it has ended or will report no more."""
         region = self._sent.pop(attempt, None) or self._strays.pop(attempt, None)
         self._runs.pop(attempt, None)
         if region is not None:
@@ -475,7 +475,7 @@ class Load:
             self.ended(attempt)
 
     def gone(self, worker: str) -> None:
-        """A worker has stopped or failed, and its withdrawn attempts with it."""
+        """Removes the withdrawn attempts of a stopped or failed worker from the load."""
         for attempt in [a for a in self._strays if self._runs.get(a) == worker]:
             self.ended(attempt)
 

@@ -141,7 +141,7 @@ def changed_texts(turn: ConversationTurn) -> list[tuple[str, str, str]]:
 
 
 def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str]:
-    """No text reaches the margin, so none can pass for another turn."""
+    """Yields a turn's terminal lines. Its text is indented, so that it cannot pass for another turn."""
     indent = "│ " * turn.depth
     room = max(MIN_WIDTH, width - MARGIN - len(indent))
     heading = f"{'' if turn.step is None else turn.step:>3} {turn.role}"

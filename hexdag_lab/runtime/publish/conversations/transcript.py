@@ -95,9 +95,7 @@ class Transcript:
     # -- calls of models
 
     def add_call(self, index: int, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
-        """Adds the turns of one model call: the new messages of its prompt, its answer, and the tools
-        that it asks for.
-        """
+        """Adds the turns of one model call: its prompt's new messages, its answer, and the tools it asks for."""
         self.totals = self.totals.plus(receipt)
         thinking, text = _split_thinking(content.answer.text)
         turn = ConversationTurn(role="model", text=text, thinking=content.answer.thinking or thinking)
@@ -242,7 +240,7 @@ class Transcript:
             turn.told = part.text
 
     def _call_of(self, result: PromptPart, prompt: _Prompt) -> int | None:
-        """Without ids, results come in the order of their calls."""
+        """The turn of the tool call that `result` answers: found by id, or else by name and order."""
         for id_, number in prompt.calls:
             if id_ == result.id if id_ and result.id else result.name in ("", self._turns[number].name):
                 prompt.calls.remove((id_, number))
@@ -324,7 +322,7 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
 
 
 def _key_of(part: PromptPart) -> Hashable:
-    """It has no role, because one agent's answer is another's request."""
+    """The key by which a message is recognised again. A text has no role: one agent's answer is another's request."""
     if part.role == "tool_call":
         return part.role, part.name, json.dumps(_arguments_in(part.text), sort_keys=True)
     if part.role == "tool_result":
