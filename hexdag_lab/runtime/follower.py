@@ -152,10 +152,10 @@ class Remote:
         return False
 
     async def adopt(self, run: str, by: str) -> None:
-        """The leader continues it."""
+        """Does nothing, because the leader continues the run."""
 
     async def keep_results(self, tell: Tell) -> None:
-        """The leader keeps them."""
+        """Does nothing, because the leader keeps the results."""
 
     async def look(self, run: str) -> None:
         """Read a run again if its journal was damaged, because it may have been repaired."""
@@ -172,7 +172,7 @@ class Remote:
     # -- agents of this process
 
     async def register(self, agent: str, functions: AgentFunctions) -> None:
-        """These are the functions of an agent here; its seat names this desk, which others can see from now on."""
+        """Stores the functions of an agent that lives here, and makes this desk known to other processes."""
         self.desk.register(agent, functions)
         await self.presence()
 

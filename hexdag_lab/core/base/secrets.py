@@ -250,6 +250,6 @@ def _mask_bare(is_secret: IsSecret, match: re.Match[str]) -> str:
 
 
 def _mask_flag(is_secret: IsSecret, match: re.Match[str]) -> str:
-    """A pattern without a name is that of a password's flag."""
+    """Masks the value of a secret command-line flag. A pattern without a name matches a password's flag."""
     name = match.groupdict().get("name")
     return _mask(match) if name is None or is_secret(name, match["value"]) else match[0]

@@ -102,7 +102,7 @@ def trace_on_screen(file: str, trace: str, prompts: Prompts) -> str:
 
 
 def _names_of_cells(file: str, prompts: Prompts) -> dict[str, str]:
-    """A cell is compiled with its place as the file name."""
+    """Maps the file name under which each cell is compiled to the name that the user sees."""
     return {place(file, number): place(file, number, prompts=prompts) for number, _ in prompts}
 
 

@@ -55,7 +55,7 @@ class _ToolText:
                 yield self._mark(use, name[-1], node.args[0])
 
     def _is_mark(self, use: ast.expr) -> bool:
-        """Frameworks have decorators of the same name."""
+        """Whether `use` is our `hx.tool`, and not a framework's decorator of the same name."""
         names = attribute_chain(use.func if isinstance(use, ast.Call) else use)
         if names[-1:] != ("tool",):
             return False

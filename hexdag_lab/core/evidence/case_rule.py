@@ -181,7 +181,7 @@ def _passes(run: CaseRun, tests: Collection[str]) -> bool:
 
 
 def _verdict_on(gains: Sequence[int], earlier_looks: int) -> HoldoutVerdict:
-    """The margin is that of McNemar's test: without an effect, each case that differs is the toss of a coin."""
+    """The verdict on the cases' gains, with the margin of McNemar's test: by chance, each difference is a coin toss."""
     count = len(gains)
     differing = count - gains.count(0)
     mean = sum(gains) / count

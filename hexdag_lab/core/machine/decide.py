@@ -103,7 +103,7 @@ def _route(step: Step, message: ms.Message) -> None:
 
 
 def _wake_if_needed(step: Step) -> None:
-    """A run that rested may have something to do again. Its pool knows no version any more, and needs all or none."""
+    """Wakes a resting run that has work again, and sends all its versions to the pool, which has forgotten them."""
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
     if step.state.finished and step.state.queue is not None:  # its stages never settle
         return

@@ -202,7 +202,7 @@ def _counts(state: RunState) -> Iterator[str]:
 
 
 def _queues(state: RunState) -> Iterator[str]:
-    """Nothing is forgotten: every ready node is in the frontier, and every retry has its time."""
+    """Yields each forgotten node: a ready one must be in the frontier, and a retry must have its time."""
     if state.resting:
         return
     heaps = (state.frontier, *(lane.waiting for lane in state.lanes.values()))

@@ -65,7 +65,7 @@ def _template_of(where: str, literal: StringLiteral, text: PromptText) -> Prompt
 
 
 def _check_placeholders(where: str, old: PromptTemplate, new: PromptTemplate) -> None:
-    """A new one could show the model the label, or run any code."""
+    """Refuses a prompt that loses or adds a placeholder. A new one could show the model the label, or run code."""
     before, after = old.all_placeholders(), new.all_placeholders()
     if lost := list(before - after):
         text = f"the new prompt in {where} lacks the placeholder {lost[0]}"

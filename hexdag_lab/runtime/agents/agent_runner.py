@@ -159,7 +159,7 @@ class AgentRunner:
         self._writes = WriteGate()
 
     def register(self, agent: str, functions: AgentFunctions) -> None:
-        """These are the functions of an agent in this process."""
+        """Stores the functions of an agent that lives in this process."""
         self._functions[agent] = functions
 
     def recall(self, state: RunState) -> tuple[str, ...]:

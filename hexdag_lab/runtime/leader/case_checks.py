@@ -89,7 +89,7 @@ class _CaseChecker:
         return bool(self._due) or column.tested < queue_of(state).count("done")
 
     def _check_some(self, state: RunState, column: CheckColumn) -> tuple[tuple[int, CaseCheck], ...]:
-        """The newest cases come first, because people look at those."""
+        """Tests one batch of cases, the newest first, because people look at those."""
         self._due = self._due or _untested_numbers(state, column)
         context = grading_context(state, self._shipping, self._send)
         end = time.monotonic() + BATCH_SECONDS
@@ -131,7 +131,7 @@ class _CaseChecker:
 
 
 def _untested_numbers(state: RunState, column: CheckColumn) -> deque[int]:
-    """The count ends the scan before the cases that still wait."""
+    """The numbers of the done cases that lack this test's result. The scan stops before those that still wait."""
     queue = queue_of(state)
     numbers = chain(column.numbers_with(UNTESTED), range(len(column.marks), queue.total))
     rows = filter(None, map(queue.case, map(queue.key_at, numbers)))

@@ -84,7 +84,7 @@ class LedRuns:
         return {id_: self.states.pop(id_) for id_ in ids if id_ in self.states}
 
     def update(self, states: Mapping[str, RunState]) -> None:
-        """These are the states of some runs now."""
+        """Stores the new states of some runs, and notes which of them are live."""
         self.states |= states
         for run, state in states.items():
             (self._live.discard if state.resting else self._live.add)(run)

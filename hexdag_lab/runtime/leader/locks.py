@@ -51,7 +51,7 @@ class Locks:
         self._leaving: set[asyncio.Task[None]] = set()
 
     def follow(self, run: str, state: RunState) -> None:
-        """The new state of a run: take the leases that it claims, and release the others."""
+        """Takes the leases that a run's new state claims, and releases the others."""
         claimed = {(run, node, claim.seq): claim for node, claim in state.claims.items()}
         for key in [key for key in self._tasks if key[0] == run and key not in claimed]:
             started(self._leave(key, self._tasks.pop(key)), self._leaving)

@@ -48,7 +48,7 @@ class StoreRetry:
             raise StoreAway(AWAY) from error
 
     def lost(self) -> None:
-        """The store did not answer: check it until it does."""
+        """Starts polling the store after it has failed to answer, unless that is under way."""
         if self._looking is None:
             self._looking = asyncio.create_task(self._look())
 

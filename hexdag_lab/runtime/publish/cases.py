@@ -276,7 +276,7 @@ def _may_contain(ref: ValueRef | None, search: str) -> bool:
 
 
 def _has_preview_option(spec: NodeSpec) -> bool:
-    """A spec from the journal has that option only in its source."""
+    """Whether a node sets `preview=`. A spec from the journal has that option only in its source."""
     return spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options))
 
 

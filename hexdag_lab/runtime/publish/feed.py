@@ -80,7 +80,7 @@ class Feed:
         self._tell_readers()
 
     def publish(self, state: RunState, events: Sequence[AnyEvent]) -> None:
-        """A step was committed: this is the state now, these are its events."""
+        """Sets the run's new state after a commit, passes its events to observers, and wakes those who wait."""
         with self._lock:
             self.state = state
             self.events.extend(events)
@@ -137,7 +137,7 @@ class Feed:
             self._tell_readers()
 
     def show_log(self, log: Log) -> None:
-        """The output of the run's nodes, as read from the store. Observers get the new lines."""
+        """Sets the output of the run's nodes, as read from the store, and passes the new lines to observers."""
         before, self.log = self.log, log
         news = log.since(before)
         self._measure(news)
@@ -297,7 +297,7 @@ class Observer:
         threading.Thread(target=self._main, name="hexdag-observer", daemon=True).start()
 
     def tell(self, events: Sequence[AnyEvent]) -> None:
-        """These have happened."""
+        """Queues events for this observer's thread."""
         with self._there:
             self._pending += events
             self._there.notify()

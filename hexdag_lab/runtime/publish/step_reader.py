@@ -110,7 +110,7 @@ class StepReader:
         return replace(step, id=entry.id, item=entry.intent.place.item, replayed=entry.is_replay, state=state)
 
     def _receive(self, entry: StepEntry) -> RecordedStep:
-        """A message is the value of a case, so it is also as private as the first stage, which stands for an input."""
+        """The `RecordedStep` of a `ctx.receive`. Its message is a case's value, so as private as the first stage."""
         intent = entry.intent
         first_stage = graph_of(self._state, entry.version).stages[0]
         why = self._why_no_text(entry.node, entry.version, is_private=intent.is_private)
@@ -140,7 +140,7 @@ class StepReader:
         return replace(step, result=shown_text(self._read(kept)))
 
     def _why_no_text(self, node: str, version: int, *, is_private: bool) -> str:
-        """A step is as private as a model call in its place."""
+        """Why a step's text is hidden, by the rules for a model call in its place; empty if it is shown."""
         call = CallEntry(0, 0.0, version, CallSource(node), CallReceipt("", "", is_private=is_private))
         return self._why_hidden(call) or ("" if self._state.ledger.models.text else NO_TEXT)
 

@@ -156,7 +156,7 @@ class TracedSpans:
                     self._node_ended(name, event.at, "its controller is gone")
 
     def _node_ended(self, name: str, at: float, why: str, state: str = "LOST") -> None:
-        """An attempt ended badly."""
+        """Ends the span of an attempt with the error `why`."""
         span = self._nodes.pop(name, None)
         if span is not None:
             span.set_status(self._api.StatusCode.ERROR, why)

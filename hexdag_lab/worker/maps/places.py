@@ -103,7 +103,7 @@ class ItemPlaces:
                     turn.set_result(None)
 
     def watch(self, position: int, tracker: StepTracker) -> None:
-        """An item begins a pass."""
+        """Starts following the waits of an item that begins a pass."""
         with self._lock:
             self._waiting.pop(position, None)
             self._returning.discard(position)

@@ -126,7 +126,7 @@ class ItemProgress:
             self._has_news = True
 
     def stop(self) -> None:
-        """An item was refused the money for a call. It runs again in the next attempt, and no other starts."""
+        """Stops the map, because an item was refused the money for a call. That item runs in the next attempt."""
         with self._lock:
             self._unstarted += 1
             self.is_stopping = True
@@ -197,7 +197,7 @@ class ItemProgress:
         self._call_soon(self._finished.set if taken.is_last else partial(self._start_items, taken.answers, allowed))
 
     def fail(self, error: BaseException) -> None:
-        """A report could not be made, or has got no answer. No item goes on without the lab."""
+        """Ends the map with `error`, because a report could not be made or has got no answer."""
         self._error = error
         self._call_soon(self._finished.set)
 

@@ -63,7 +63,7 @@ class PoolJob(ABC):
         """Raise if its caller has gone."""
 
     def confirm_caller(self) -> None:
-        """The same, but in doubt wait until that is known."""
+        """Like `raise_if_abandoned`, but in doubt waits until it is known whether the caller has gone."""
         self.raise_if_abandoned()
 
 
@@ -170,7 +170,7 @@ class _ExecutorJob(PoolJob):
     get_nowait = get
 
     def put(self, work: None) -> None:
-        """A thread that ends wakes the next one, and the spare has none."""
+        """Does nothing. A pool's thread that ends calls this to wake the next one, and the spare has none."""
 
 
 class _JobFuture(Future[Any]):

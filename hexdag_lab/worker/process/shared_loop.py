@@ -59,7 +59,7 @@ class Caller(Protocol):
         """Whether its function is known to block the loop."""
 
     def note_blocking(self, place: str) -> None:
-        """One of its steps has blocked the loop, at this place in the user's code."""
+        """Called when one of the caller's steps has blocked the loop, at `place` in the user's code."""
 
     def note_overtaken(self, place: str) -> None:
         """Called when the loop has gone on without one of the caller's steps, which is blocked at `place`."""

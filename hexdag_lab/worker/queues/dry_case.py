@@ -160,7 +160,7 @@ def _as_asked(step: StepEntry) -> StepEntry:
 
 
 def _store(case: WholeCase, run: CaseRun, link: LabLink) -> StoredRun:
-    """A blob is kept for as long as a journal names it, so the event lists those that the page needs."""
+    """Stores a tested case as a page, and lists the blobs that this needs, so that the journal keeps them."""
 
     def as_blob(kept: ValueRef) -> ValueRef:
         return kept if kept.inline is None else stored.as_blob(kept, lambda data: link.store(data).sha256)

@@ -146,7 +146,7 @@ def _differences(path: str, wanted: Any, found: Any, *, may_reword: bool) -> Ite
 
 
 def _is_same_number(wanted: Any, found: Any) -> bool:
-    """A `Decimal` is stored as text."""
+    """Whether the text `found` spells the number `wanted`, as a stored `Decimal` does."""
     try:
         return type(wanted) in (int, float) and isinstance(found, str) and wanted == float(found)
     except ValueError:

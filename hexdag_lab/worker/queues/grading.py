@@ -163,7 +163,7 @@ def _decide_step(intent: StepIntent) -> StepGrant:
 
 
 def _arguments(test: Callable[..., Any], case: FinishedCase, read: ReadValue) -> dict[str, Any]:
-    """Each test gets its own copies. A stage that has passed over the case gives None."""
+    """The arguments for a test function, as copies of its own. A stage that has passed over the case gives None."""
     values = {case.source: case.value} | {stage: result.value for stage, result in case.results.items()}
     arguments: dict[str, Any] = {}
     for name, parameter in inspect.signature(test).parameters.items():

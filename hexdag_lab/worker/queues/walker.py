@@ -152,7 +152,7 @@ class CaseWalker:
                 await self._wait_until_saved()
 
     def _report_end(self, end: StageEnd) -> None:
-        """The first step of the next stage usually comes soon enough to share the report."""
+        """Queues a stage's end for the next report, which waits a moment for the first step of the next stage."""
         with self._lock:
             if not self._ends:
                 self._loop.call_later(GATHER, self._calls.wake)

@@ -189,7 +189,7 @@ class AttemptWaits:
         _release_tools(news, why)
 
     def _decide_all(self, grant: StepGrant) -> None:
-        """An action that runs may still read."""
+        """Answers all undecided steps with `grant`, except read-only calls inside a running action."""
         handles = [*self._announced, *(each for each in self.parked.values() if isinstance(each, StepHandle))]
         self._announced = [each for each in handles if each.tracker.is_in_action and each.intent.kind == "read_only"]
         for handle in handles:

@@ -196,7 +196,7 @@ class RequestObserver:
             self._busy.now = False
 
     def _wrap_stat(self) -> None:
-        """Python has no audit event for it, and `exists` and `is_file` use it."""
+        """Wraps `os.stat` to observe missing files. It has no audit event, and `exists` and `is_file` use it."""
         usual = os.stat
 
         @wraps(usual, assigned=("__name__", "__qualname__", "__doc__"))

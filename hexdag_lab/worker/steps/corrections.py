@@ -88,7 +88,7 @@ def _schema_in_framework(call: BoundCall, name: str) -> dict[str, Any] | None:
 
 
 def _survives_json(annotation: Any, value: Any) -> bool:
-    """The decimals in a bare `dict` would come back as texts."""
+    """Whether `value` is the same after a round trip through JSON. Decimals in a bare `dict` come back as texts."""
     try:
         return bool(read_json(annotation, describe(value)) == value)
     except Exception:  # it runs the user's validators, and compares any objects

@@ -148,7 +148,7 @@ def _is_state(name: str, text: str, *, has_named_case: bool) -> bool:
 
 
 def _blank_by_looks(text: str) -> str:
-    """A clock may be that of another zone, and a temporary folder may have a prefix."""
+    """Replaces times, of any zone, and the random part of a temporary folder's name with "*"."""
     folder = re.escape(tempfile.gettempdir() + os.sep)
     text = re.sub(rf"^({folder}[^/\\]*)[a-z0-9_]{{8}}(?![a-z0-9_])", r"\1*", text)
     return _CLOCK_TEXT.sub("*", text)

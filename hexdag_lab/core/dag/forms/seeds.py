@@ -120,7 +120,7 @@ def _is_seeds(name: object) -> bool:
 
 
 def _code_of(spec: NodeSpec) -> _Code:
-    """The tree is empty if the text is not known."""
+    """A node's code in a form to compare, with its seeds and defaults set apart; empty if its text is not known."""
     source = spec.source
     parts = {part.name: part.text for part in source.definitions if part.module == source.module} if source else {}
     entry = spec.code.name if source is None else source.call

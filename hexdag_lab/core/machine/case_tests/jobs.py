@@ -65,7 +65,7 @@ def end_test(step: Step, proposal: str, why: str = "") -> None:
 
 
 def end_job(step: Step, proposal: str, change: str = "ended", **fields: object) -> None:
-    """The provider may bill the calls that were under way, so they are charged their reservations."""
+    """Ends a test's job. Calls under way are charged their reservations, because the provider may bill them."""
     if (job := step.state.case_tests.latest(proposal).job) is None:
         return
     if job.reserved:

@@ -120,7 +120,7 @@ def cases_to_run(state: RunState, proposal: str, count: int) -> dict[str, CaseRo
 
 
 def _shuffled_keys(state: RunState) -> list[str]:
-    """Each version has one random order, so that its tests can share the runs of the current side."""
+    """The keys of all cases in a random order, fixed for each version so that its tests can share runs."""
     seed = state.versions[-1].at
     keys = chain.from_iterable(queue_of(state).arrivals)
     return sorted(keys, key=lambda key: sha256(ascii((seed, key)).encode()).digest())

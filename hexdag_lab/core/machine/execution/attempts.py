@@ -232,7 +232,7 @@ def _timeout_of(state: RunState, spec: NodeSpec) -> float | None:
 
 
 def _may_spread(state: RunState, spec: NodeSpec) -> bool:
-    """One item at a time needs one worker."""
+    """Whether a map may use several workers, which it may not if it runs one item at a time."""
     is_one_by_one = spec.concurrency == 1 or (spec.concurrency is None and spec.exclusive is not None)
     return not is_one_by_one and not is_serial(state, spec)
 

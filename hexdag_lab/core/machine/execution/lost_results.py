@@ -53,6 +53,6 @@ def make_again(step: Step, names: tuple[str, ...]) -> None:
 
 
 def want(step: Step, m: ms.Want) -> None:
-    """A person asks for results: lost ones are computed again."""
+    """Has the lost results among those that a person asks for computed again."""
     make_again(step, tuple(sorted(set(lost(step.state)).intersection(m.nodes))))
     step.reply(True)

@@ -99,7 +99,7 @@ def pause(step: Step, by: str, short: Budget | None = None) -> None:
 
 
 def unbegun(step: Step, m: ms.Unbegun) -> None:
-    """An attempt was held before it began. Attempts that are chained to it do not begin either."""
+    """Withdraws an attempt that was held before it began, and the attempts that are chained to it."""
     rec = step.current(m)
     if rec is None or rec.is_under_way:  # it had begun or finished, and its worker has died
         lost(step, ms.Lost(m.at, m.node, m.fence, "its worker is gone"))
@@ -113,7 +113,7 @@ def unbegun(step: Step, m: ms.Unbegun) -> None:
 
 
 def checkpointed(step: Step, m: ms.Checkpointed) -> None:
-    """An attempt waits at a safe point: journal its state, and let it continue unless its node has to move."""
+    """Journals an attempt's state at a safe point, and lets it continue unless its node has to move."""
     rec = step.current(m)
     if rec is None:
         again = is_made_again(step, m)

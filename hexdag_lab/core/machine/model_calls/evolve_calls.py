@@ -271,7 +271,7 @@ CALLS: dict[type, Callable[[RunState, Any], RunState]] = {
 
 
 def _declare(before: RunState, state: RunState, e: Any) -> RunState:
-    """A node was charged its `cost=`. Its calls may have paid for that already."""
+    """Moves a node's newly charged `cost=` into its account, where its calls may have paid for that already."""
     if state.paid is before.paid or state.paid == before.paid:
         return state
     account = state.ledger.account(e.node)

@@ -187,7 +187,7 @@ def _make_room(step: Step, rebased: Changeset, effect: Effect) -> None:
 
 
 def conflict(step: Step, proposal: Proposal, found: Conflict, by: str) -> None:
-    """The change conflicts with the graph. Both proposers get the conflict with both intents."""
+    """Ends a proposal that conflicts with the graph, and tells the authors of both changes."""
     other = _quicker(step.state, proposal, found)
     told = sorted({proposal.by, *([step.state.proposals[other].by] if other else ())})
     step.emit(

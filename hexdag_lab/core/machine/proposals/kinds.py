@@ -169,7 +169,7 @@ class _ToolUse(_WithoutVersion):
         return electorate_of_call(state, self.proposal, self.call)
 
     def carry_out(self, step: Step, by: str) -> None:
-        """The step that waits for the vote reads it, and its worker makes the call."""
+        """Does nothing: the step that waits for the vote reads it, and its worker makes the call."""
 
 
 def rules_for(proposal: Proposal) -> ProposalKind:

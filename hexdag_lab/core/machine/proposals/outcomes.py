@@ -163,7 +163,7 @@ def _undoes(later: Changeset, change: Changeset) -> bool:
 
 
 def judge(step: Step, m: ms.Judge) -> None:
-    """A person says how a decided proposal turned out, or would have."""
+    """Records a person's judgement of how a decided proposal turned out, or would have."""
     seat, proposal = step.state.seats.get(m.by), step.state.proposals.get(m.proposal)
     if seat is None or not seat.human:
         text = f"only a person who is a member of this run may judge a proposal, not {m.by!r}"

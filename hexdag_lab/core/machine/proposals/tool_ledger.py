@@ -33,7 +33,7 @@ class CreditAccount(NamedTuple):
 
     @property
     def current(self) -> ToolCredit:
-        """An overruled yes does not wait for its turn: one forgotten call would keep bad reviewers trusted."""
+        """The credit with queued overrulings counted early, or one undecided call would keep bad reviewers trusted."""
         return with_reviews(self.counted, "".join(self.queued).replace(CONFIRMED, ""))
 
     @property

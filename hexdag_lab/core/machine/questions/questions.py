@@ -128,7 +128,7 @@ def _barred(state: RunState, question: Question, who: str) -> NotAllowed | None:
 
 
 def answer(step: Step, m: ms.AnswerQuestion) -> None:
-    """An agent or a person answers."""
+    """Records the answer of an agent or a person to a question, if it is valid and in time."""
     _due(step, m.question, m.at)  # an answer in time counts, even if nobody led the lab at the deadline
     found = step.state.questions.get(m.question)
     if found is None:

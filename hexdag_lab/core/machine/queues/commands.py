@@ -141,7 +141,7 @@ def cancel(step: Step, m: ms.CancelCases) -> None:
 
 
 def archive(step: Step, m: ms.ArchiveCases) -> None:
-    """The page was written from an earlier state, so it counts only if its cases are still as they were."""
+    """Archives cases, unless they have changed since their page was written. Replies whether it has."""
     state = step.state
     if state.queue is None or state.resting:
         return step.reply(False)

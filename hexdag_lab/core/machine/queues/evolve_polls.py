@@ -54,7 +54,7 @@ def _failed_above(state: RunState, source: str) -> list[str]:
 
 
 def follow_source(state: RunState, now: float) -> RunState:
-    """Each run of the source counts as a poll, also one that a change or a `rerun` has caused."""
+    """Updates the polls from the source node's state. Each run of it counts, also after a change or a `rerun`."""
     queue = queue_of(state)
     polls = queue.polls
     rec = state.nodes.get(queue.terms.source)

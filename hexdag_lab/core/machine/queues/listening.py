@@ -21,14 +21,14 @@ from .wakes import wake_walker
 
 
 def wake_groups(step: Step, groups: Iterable[str]) -> None:
-    """Some groups have got messages."""
+    """Wakes the first case of each group that has got a message, if that case waits for one."""
     queue = queue_of(step.state)
     lines = filter(None, map(queue.lines.get, dict.fromkeys(groups)))
     wake_listeners(step, [queue.cases[line[0]] for line in lines])
 
 
 def wake_listeners(step: Step, cases: Iterable[CaseRecord]) -> None:
-    """A case that has given up its place becomes ready. One with another task at work is told at once."""
+    """Resumes the cases whose `ctx.receive` can return: tells a running one at once, and makes an idle one ready."""
     idle = []
     for case in cases:
         ready = ready_listeners(step.state, case, step.at)
@@ -59,7 +59,7 @@ def deadlines_due(step: Step) -> None:
 
 
 def drop_listeners(step: Step, walker: Walker, ids: Iterable[str]) -> None:
-    """The callers of some steps have gone. Those of a case that was given back come again, with its next lease."""
+    """Removes the listeners of the abandoned steps `ids` from the cases that `walker` still holds."""
     gone = set(ids)
     for key in sorted(walker.cases):
         for listener in queue_of(step.state).cases[key].listeners:

@@ -87,7 +87,7 @@ def record_checks(step: Step, m: ms.RecordChecks) -> None:
 
 
 def decide_judge_calls(step: Step, m: ms.ReportJudgeCalls) -> None:
-    """A new judge reads all past cases, so it leaves the second half of the budget to real ones."""
+    """Answers the model calls of judges. They may use half the budget, because a new one reads all past cases."""
     grants.record_ends(step, m.report)
     if (refused := why_unreachable(step.state)) is not None:
         return step.reply(refused)

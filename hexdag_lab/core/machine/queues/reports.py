@@ -32,7 +32,7 @@ from .wakes import wake_walker
 
 
 def on_report(step: Step, m: ms.CallsReported) -> None:
-    """A stage's result is journaled before the first step of the next stage, which may be in the same report."""
+    """Handles a walker's report and answers it. A stage's result is journaled before the next stage's steps."""
     if m.report.of_earlier is not None:
         earlier.answer_request(step, m, m.report.of_earlier)
         return
@@ -62,7 +62,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
 
 
 def _drop_abandoned(step: Step, ids: tuple[str, ...]) -> None:
-    """The requests of a case that has lost its lease stay open for its next one."""
+    """Drops the steps whose callers have gone. The requests of a case that has lost its lease stay open."""
     for entry in filter(None, map(step.state.steps.entries.get, ids)):
         is_withdrawn = entry.state == "waiting" and leased_case(step.state, entry.intent.place) is not None
         if is_withdrawn or entry.state in ("running", "unknown"):

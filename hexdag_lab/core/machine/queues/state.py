@@ -273,7 +273,7 @@ class QueueState(NamedTuple):
         return queue._replace(cases=table, counts=FrozenDict(+counts), fresh=heap, deadlines=due)
 
     def _with_resumed(self, rows: dict[str, CaseRecord]) -> QueueState:
-        """One poll can wake thousands of cases, so neither index is copied for a case that is not in it."""
+        """Updates the indexes of resumed cases. It copies them only if needed: one poll can wake thousands."""
         leaving = [self.cases[key] for key in rows if key in self.resumed]
         joining = [case for case in rows.values() if case.state == "waiting" and case.version]
         if not leaving and not joining:

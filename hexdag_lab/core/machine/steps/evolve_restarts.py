@@ -23,7 +23,7 @@ CountName = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
 
 
 def _has_record(state: RunState, node: str) -> bool:
-    """The calls of release 0.6 are only in the ledger. Their keys have its counts, so these must begin as they did."""
+    """Whether a node has recorded steps, or calls in the ledger, as in 0.6, whose keys need the same counts."""
     steps = state.steps.of_node(node)
     return bool(steps.scopes or steps.item_reruns or (state.ledger.totals.calls and node in state.ledger.accounts))
 

@@ -80,7 +80,7 @@ def _passed_over(current: ScopePass, entry: StepEntry, superseded: list[StepEntr
 
 
 def _declared_failed(steps: StepRecord, doubted: StepEntry) -> StepRecord:
-    """A person has said that an action failed. Neither it nor its replays count as an action any longer."""
+    """Marks an action that a person says has failed, and its replays, so that none counts as an action any longer."""
     entry: StepEntry | None = doubted
     while entry is not None and entry.state != "done":
         if entry.outcome is not None and entry.may_have_acted and entry.call == doubted.call:

@@ -32,7 +32,7 @@ def _code_digest(code: str, spec: bytes) -> str:
 
 @lru_cache(maxsize=256)
 def _shared_stamp(of_node: RestartCounts, code: str, item_failures: int) -> RestartCounts:
-    """All items of a map have the same object."""
+    """The restart counts for an item of a map, as one object that its items share."""
     return replace(of_node, code=code, failures=(of_node.failures[0], item_failures))
 
 

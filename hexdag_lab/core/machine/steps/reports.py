@@ -58,7 +58,7 @@ def _decide_items(step: Step, m: ms.CallsReported) -> int | ItemLease:
 
 
 def _follow_new_list(step: Step) -> None:
-    """The first report of a map says which items have gone, and which are back."""
+    """Drops the requests of the items that a map's first report says have gone, and notes those that are back."""
     for e in [event for event in step.events if isinstance(event, ev.ItemsReported)]:
         if e.report.absent:
             waiting = step.state.steps.waiting_in(e.node)
@@ -132,7 +132,7 @@ def _kind_of(step: Step, intent: StepIntent) -> type[AnnouncedStep]:
 
 
 def _apply_early_approvals(step: Step) -> None:
-    """A yes that came while its node started again is applied now that the call has been made again."""
+    """Applies the approvals that came while a node started again, now that it has made their calls again."""
     for id_ in step.state.approved:
         proposal = step.state.proposals[id_]
         if proposal.call is not None and not may_be_outdated(step.state, id_):

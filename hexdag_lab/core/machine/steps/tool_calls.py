@@ -37,7 +37,7 @@ MAX_DONE_BEFORE = 50  #: earlier actions that a card lists
 
 
 def decide_in_trial(state: RunState, node: str, intent: StepIntent) -> StepGrant:
-    """A trial gets what the run has recorded, and leaves no record. It runs no action."""
+    """Decides a tool call in a trial: replays what the run has recorded if it can, and never runs an action."""
     steps = state.steps
     recorded = steps.entries.get(steps.scope(node, intent.place.scope).tools.get(intent.key, ""))
     if recorded is not None and _has_value(recorded, intent) and intent.has_inputs_of(recorded.intent):
@@ -157,7 +157,7 @@ class AnnouncedCall(AnnouncedStep):
         return grant._replace(why=self._replay_warning(recorded) or self._fresh_value_warning(recorded))
 
     def _fresh_value_warning(self, recorded: StepEntry) -> str:
-        """A random id is nearly always that of a request. But the node may have made it for a new customer."""
+        """Warns that a call is replayed although its injected data has a new value, which may mean a new customer."""
         if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
             return ""
         if self.intent.has_drifted:
@@ -260,7 +260,7 @@ class AnnouncedCall(AnnouncedStep):
         return self.record("done", request=question.id, replays=recorded.id, outcome=outcome)
 
     def _take_as_failed(self, recorded: StepEntry, question: Question) -> StepGrant:
-        """The caller gets the action's own error, if there is one."""
+        """Replays an action that a person says has failed, with the action's own error if there is one."""
         outcome = recorded.outcome
         if outcome is None or outcome.value is None or recorded.state == "done" or self.intent.is_unreadable:
             text = f"{self.intent.name} has failed, according to {question.by}"

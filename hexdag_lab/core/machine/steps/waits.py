@@ -133,7 +133,7 @@ def note_slot_kept(step: Step, m: ms.SlotKept) -> None:
 
 
 def _has_to_wait(state: RunState, node: str) -> bool:
-    """A decision may have crossed the report that the attempt waits for it."""
+    """Whether the attempt really has to wait. A decision may have crossed its report that it waits."""
     rec = state.nodes[node]
     own = [entry for entry in state.steps.waiting_in(node) if entry.pass_id[:2] == (rec.fence, rec.repeats)]
     if node in state.ledger.refused or node in state.ledger.holds:
@@ -143,7 +143,7 @@ def _has_to_wait(state: RunState, node: str) -> bool:
 
 @of_current_attempt
 def give_up(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
-    """An attempt that waited in place has ended. Its requests stay open."""
+    """Records the end of an attempt that was waiting for people or money. Its requests stay open."""
     has_to_wait = _has_to_wait(step.state, m.node)
     _end_attempt(step, m.node, m.gave_up)
     if not has_to_wait or m.node in step.state.ledger.refused:  # a pause keeps it from being submitted
@@ -157,7 +157,7 @@ def _end_attempt(step: Step, node: str, why: str) -> None:
 
 
 def _restart_edited(step: Step, change: Changeset, waiting: set[str]) -> None:
-    """A node that runs may finish with its old code. One that waits would keep that for days."""
+    """Restarts the waiting nodes whose code has changed. They would otherwise keep their old code for days."""
     for node in sorted(waiting.intersection(change.changed, step.state.nodes)):
         if change.nodes[node].old == change.nodes[node].after:
             continue

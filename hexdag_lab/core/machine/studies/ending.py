@@ -56,7 +56,7 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
 
 
 def _propose_smaller(step: Step, m: ms.EndStudy) -> None:
-    """The study stays ended, so no agent searches again. The reply is the id of the experiment to be proposed."""
+    """Proposes an experiment rebuilt without some parts, and replies with its id. No agent searches again."""
     if has_pruned_inputs(step.state):
         return step.reply(Refused(DATA_PRUNED, rule="study", fix=START_ANEW))
     if refused := refuse_rebuilt(step.state, m):

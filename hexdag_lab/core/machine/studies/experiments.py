@@ -106,7 +106,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
 
 
 def _unfit_authors(state: RunState, m: ms.SubmitExperiment) -> NotAllowed | None:
-    """An agent must not pass its code off as somebody else's."""
+    """Refuses an experiment that names other authors, unless the owner submits it."""
     if not m.authors or m.by == state.owner:
         return None
     return NotAllowed(f"only {state.owner} may name other authors", rule="authors", fix="leave them out")
@@ -304,7 +304,7 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
 
 
 def _stop_early(step: Step, candidate: ExperimentRecord, stop: EarlyStop, evaluation: Evaluation) -> None:
-    """The evaluation gets no answer, so it runs to its end if somebody else submits the same code."""
+    """Ends an unpromising experiment early. Its evaluation has no result, so the same code may still run in full."""
     step.emit(ev.EvaluationChanged, evaluation=evaluation)
     study = study_of(step.state)
     recall(step, [study.evaluations[key] for key, payer in sorted(study.payers.items()) if payer == candidate.id])

@@ -83,7 +83,7 @@ def describe_flags(record: ExperimentRecord) -> str:
 
 
 def _refused(state: RunState, by: str, id_: str, verb: str) -> Refused | None:
-    """People may do this to any experiment, and agents to their own."""
+    """Why `by` may not stop or discard an experiment, or None. People may do so with any, agents with their own."""
     if stranger := may_end(state, by):
         return stranger
     record, seat = study_of(state).experiments.get(id_), state.seats.get(by)

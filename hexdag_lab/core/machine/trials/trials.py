@@ -42,7 +42,7 @@ WAITS = "it waits for people or agents, and a trial is one attempt"
 
 
 def try_out(step: Step, m: ms.TryOut) -> None:
-    """A person lets the nodes of a proposal, or new code of their own, run once."""
+    """Starts a trial, in which a person runs the nodes of a proposal, or new code of their own, once."""
     state, id_, plan = step.state, m.proposal, m.plan or WHOLE_PROPOSAL
     refused = refusal_to_try(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
     if refused := refused or signatures.refused(state, m, step.at):
@@ -253,7 +253,7 @@ def _note(step: Step, id_: str, name: str, tried: Tried) -> None:
 
 
 def report(step: Step, m: Any) -> None:
-    """A report of the pool about an attempt of a trial."""
+    """Handles a report of the pool about an attempt of a trial, and continues the trial if that has ended."""
     found = [
         (id_, name, tried)
         for id_, trial in step.state.trials.items()

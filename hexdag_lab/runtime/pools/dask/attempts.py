@@ -135,7 +135,7 @@ class Attempts:
                 yield record.task, record.code
 
     def add(self, key: str, tasks: Sequence[Task], future: Any, places: Iterable[str] = ()) -> None:
-        """Dask has some attempts now, as one task."""
+        """Records that these attempts were submitted to Dask as the one task `key`."""
         dask = DaskTask(future, tuple(task.id for task in tasks), len(tasks) > 1, len(tasks))
         self._tasks[key], allowed = dask, tuple(places)
         for task, attempt in zip(tasks, dask.attempts, strict=True):
@@ -235,7 +235,7 @@ class Attempts:
         return bool(record.made)
 
     def dropped(self, attempts: Iterable[AttemptId], worker: str) -> None:
-        """A worker has died that had these attempts, and Dask assigns them to others."""
+        """Notes that these attempts were on a worker that has died. Dask assigns them to others."""
         for attempt in attempts:
             self._record(attempt).dropped = worker
 

@@ -61,11 +61,11 @@ class WorkerTable:
     # -- data of the scheduler
 
     def leaving(self, worker: str, why: str) -> None:
-        """A worker was asked to stop, so no standby should replace it."""
+        """Notes that a worker was asked to stop, so that no standby replaces it."""
         self._leaving[worker] = why
 
     def retired(self, address: str) -> None:
-        """A worker was retired by another client."""
+        """Notes that another client has retired a worker."""
         if (worker := self.workers.get(address)) is not None:
             self._leaving.setdefault(worker.id, "it was retired")
 

@@ -468,7 +468,7 @@ class Load:
             self.of[region] -= 1
 
     def dropped(self, attempt: AttemptId) -> None:
-        """An attempt is no longer needed; if it runs, it continues."""
+        """Stops tracking an attempt that is no longer needed. One that runs still counts as load until it ends."""
         if attempt in self._runs and attempt in self._sent:
             self._strays[attempt] = self._sent.pop(attempt)
         elif attempt not in self._strays:
@@ -480,6 +480,6 @@ class Load:
             self.ended(attempt)
 
     def fell(self, region: str) -> None:
-        """All workers of a region are gone."""
+        """Removes a region's withdrawn attempts from the load, after all its workers are gone."""
         for attempt in [a for a, where in self._strays.items() if where == region]:
             self.ended(attempt)

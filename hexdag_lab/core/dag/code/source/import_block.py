@@ -204,7 +204,7 @@ def _module_key(statement: ImportStatement) -> _Key:
 
 
 def _name_key(name: str) -> _Key:
-    """Constants come first, then classes, then the rest."""
+    """The sort key of an imported name: constants come first, then classes, then the rest."""
     is_constant = len(name) > 1 and name.isupper()
     return name != "*", not is_constant, not name[0].isupper(), _natural(name), name
 
