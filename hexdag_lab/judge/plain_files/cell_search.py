@@ -299,6 +299,7 @@ class Search(RunProgress):
         return replace(options, change_inputs=True, again=True, as_typed=options.as_typed or options)
 
     def _open_next(self, *, may_wait: bool, waits: bool = False) -> None:
+        """Prepare the next study and open it, unless it has to wait for the user to start it."""
         assert self._prepare is not None
         self._is_stopped = self._is_report_newer = False
         self.show_step("Starting")
@@ -321,7 +322,7 @@ class Search(RunProgress):
             self.show_step("")
 
     def _has_approved_fix(self) -> bool:
-        """A fix may be in a module, of which the file's own text shows nothing."""
+        """Whether this report's fix has been applied. It may be in a module, so the file's text cannot tell."""
         fix = self.fix
         return fix is not None and fix.report is self.report and fix.proposal.state is ProposalState.APPLIED
 

@@ -176,6 +176,7 @@ def _run(
     *,
     will_rerun: bool = False,
 ) -> Iterator[CheckedFile]:
+    """Run and check the file, and yield the result while further runs are possible. Raise if the file fails."""
     is_unconfined = options.may_go_unconfined and bool(obstacle())  # where there is a sandbox, it costs nothing
     with check_file(
         request,

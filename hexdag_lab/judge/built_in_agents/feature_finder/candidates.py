@@ -80,7 +80,7 @@ def is_code(values: pd.Series) -> bool:
 
 
 def _is_year(values: pd.Series) -> bool:
-    """Years have no zero, so only their differences mean something."""
+    """Whether a column has years. These have no zero, so only their differences mean something."""
     known = values[values != 0].dropna()  # 0 often stands for "never"
     return bool(_YEAR_NAME.search(str(values.name)) and known.between(*YEARS).all())
 
@@ -103,6 +103,7 @@ def _of_number(values: pd.Series, dialect: Dialect, *, is_unused: bool) -> Itera
 
 
 def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:
+    """Yield the products, differences and ratios of pairs of numeric columns."""
     code = {name: _operand(rows[name], dialect) for name in rows.columns}
     years = {name for name in code if _is_year(rows[name])}
     amounts = [name for name in code if name not in years and not _COORDINATE_NAME.search(str(name))]
@@ -126,7 +127,7 @@ def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:
 
 
 def _ratio_name(left: str, right: str, taken: Container[str]) -> str:
-    """Words that both have cancel: `total_bedrooms` by `total_rooms` is `bedrooms_per_rooms`."""
+    """Name a ratio without the words that both have: `total_bedrooms` by `total_rooms` is `bedrooms_per_rooms`."""
     separator = " " if " " in left + right else "_"
     above = left.split(separator)
     below = right.split(separator)
@@ -159,6 +160,7 @@ def _as_date(values: pd.Series, dialect: Dialect) -> str:
 
 
 def _of_dates(rows: pd.DataFrame, dates: dict[str, str], numbers: list[str], dialect: Dialect) -> Iterator[Feature]:
+    """Yield features of dates: their parts, a weekend flag, and the days since a start or between two dates."""
     for name, date in dates.items():
         stem = re.sub(r"(?i)(?<=\w)_(date|at|time|datetime)$", "", name)
         yield from (Feature(f"{stem}_{part}", f"{date}.dt.{part}", (name,)) for part in DATE_PARTS)

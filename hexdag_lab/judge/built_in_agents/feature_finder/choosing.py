@@ -115,7 +115,7 @@ def as_step(feature: Feature) -> Feature:
 
 
 def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:
-    """Indicators for the commonest of many categories say less than target encoding."""
+    """Whether a feature is the plain indicators of one of `columns`, which say less than their target encoding."""
     return feature.sources[0] in columns and not feature.expression
 
 

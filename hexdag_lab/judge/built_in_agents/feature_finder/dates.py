@@ -64,6 +64,7 @@ def _readings(values: pd.Series) -> dict[str, pd.Series]:
 
 
 def _patterns(text: str) -> list[str]:
+    """Return the `strptime` formats that could have written this date, such as day first and month first."""
     if short := _SHORT_YEAR.fullmatch(text):
         time = " %H:%M" if short["time"] else ""
         if short["seconds"]:
@@ -86,5 +87,5 @@ def _swap_day_and_month(pattern: str) -> str:
 
 
 def _is_monthly(dates: pd.Series) -> bool:
-    """01.03.2024 may be of a monthly series, or of the first days of January. Only the former goes on for years."""
+    """Whether the dates fall on one day of the month over several years, which shows that 01.03. is in March."""
     return bool(dates.dt.day.nunique() == 1 and dates.dt.month.nunique() > 1 and dates.dt.year.nunique() > 1)

@@ -63,7 +63,7 @@ def steps_for(
 
 
 def _has_many_terms(texts: pd.Series) -> bool:
-    """Words count as they do for `TfidfVectorizer(min_df=2)`."""
+    """Whether the texts have a large vocabulary, counted as `TfidfVectorizer(min_df=2)` does."""
     split = TfidfVectorizer().build_analyzer()
     counts = Counter(word for text in texts.head(MAX_COUNTED_TEXTS) for word in set(split(text[:MAX_CHARACTERS])))
     return sum(count > 1 for count in counts.values()) >= MIN_COMPRESSED_TERMS

@@ -170,6 +170,7 @@ class Screening:
         return np.hstack([self._sample.features, *(self._candidates[feature] for feature in features)])
 
     def _rank(self, features: Iterable[Feature], chosen: Sequence[Feature], residuals: Matrix) -> list[Feature]:
+        """Return the promising features, sorted by how much of the residuals each explains, best first."""
         basis = None
         if self._sample.is_linear:
             basis = _basis_of(np.c_[self._matrix(chosen)[self._scored], np.ones(len(residuals))])
@@ -195,6 +196,7 @@ class Screening:
         return self._known_residuals[key]
 
     def _fit_residuals(self, features: Sequence[Feature]) -> Matrix:
+        """Return the residuals of a quick model with these features on the scored rows of the folds."""
         matrix = self._matrix(features)
         residuals = self._sample.targets.copy()
         model = Ridge()

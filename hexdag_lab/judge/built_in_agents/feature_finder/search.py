@@ -57,7 +57,7 @@ def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int)
 
 
 def _plain_name(name: object) -> str:
-    """The user may have tidied the names of the columns."""
+    """Return a column's name in lower case and without separators, since the user may have tidied the names."""
     return re.sub(r"[\W_]", "", str(name)).lower()
 
 
@@ -90,6 +90,7 @@ class _Search:
         return [name for name in names if self._roles.get(name, self._roles.get(_plain_name(name))) in roles]
 
     def run(self, limit: int) -> FeatureRecipe:
+        """Try each place for new columns, best first, and return the first recipe found, or what prevents one."""
         self._sites = self._watcher.sites()
         if not self._table_sites():
             return self._search_beside_matrix(self._watcher.column_sites(), limit) or FeatureRecipe()
@@ -120,7 +121,7 @@ class _Search:
         return [seen for seen in self._sites if self._columns(seen, "used", "unused")]
 
     def _search_at(self, seen: SeenSite, wiring: Wiring | None, positions: Matrix, limit: int) -> FeatureRecipe | None:
-        """Without a `wiring`, only fitted steps are screened. None if the lines do not reach the model."""
+        """Return the features that help at a site; None if they miss the model. Without `wiring`, try only steps."""
         # In the table's order, and each row once, although the file may have oversampled.
         _, taken = np.unique(positions, return_index=True)
         taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
@@ -160,7 +161,7 @@ class _Search:
         return any(called_name(call) in ("dump", "log_model") for call in calls)
 
     def _within_model(self, seen: SeenSite, features: Sequence[Feature], index: pd.Index) -> FeatureRecipe | None:
-        """An encoder outside the model would not be saved with it."""
+        """Return a recipe that one-hot encodes inside the model, so that the encoder is saved with it, or None."""
         features = tuple(map(as_step, features))
         if not any(feature.step == "indicators" for feature in features):
             return None
@@ -170,7 +171,7 @@ class _Search:
         return routed._replace(features=features) if routed and len(routed.features) == len(features) else None
 
     def _beside_user_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
-        """A part of the index's date can be made in any frame, so it need not join a list such as `WEATHER`."""
+        """Move features of the index's date to a frame where they need not join a list such as `WEATHER`."""
         frame = seen.frames[0]
         if not all(feature.lists and frame.columns.intersection(feature.sources).empty for feature in recipe.features):
             return None
@@ -183,7 +184,7 @@ class _Search:
         return None
 
     def _search_beside_matrix(self, sites: Sequence[SeenSite], limit: int) -> FeatureRecipe | None:
-        """The model may get only the matrix of the user's vectorizer. The index of the labels still tells its rows."""
+        """Search for fitted steps for a model that gets only a matrix, whose rows the labels' index tells."""
         seen = max(reversed(sites), key=self._merit, default=None)
         if seen is None or any(predictions_of_new_rows(self._pipeline.later)):
             return None
@@ -208,6 +209,7 @@ class _Search:
         return max(sources, key=count_texts)
 
     def _evaluate_steps(self, source: SeenSite, rows: pd.DataFrame, sample: TrainingSample) -> dict[Feature, Matrix]:
+        """Propose fitted steps, such as target encoding, for the columns, and return the values that each gives."""
         if self._unchanged.labels.ndim > 1 and self._unchanged.labels.shape[1] > 1:
             return {}
         unused = self._columns(source, "unused")
@@ -236,7 +238,7 @@ class _Search:
         return values.name not in unused and "Vectorizer(" in self._code and has_texts(values) and is_free_text(values)
 
     def _merit(self, seen: SeenSite) -> tuple[int, ...]:
-        """The best site is the last at which the table still has the unused columns, and is not yet divided."""
+        """Return a site's sort key. At the best, the table still has the unused columns, and is not yet split."""
         frame = seen.frames[0]
         unused = sum(not ID_NAME.search(name) for name in self._columns(seen, "unused"))
         only_shows = isinstance(seen.statement, ast.Expr) and "inplace" not in ast.unparse(seen.statement)
@@ -245,12 +247,13 @@ class _Search:
         return unused, len(frame) >= self._pipeline.rows, has_label, is_largest, not only_shows
 
     def _serves_test_rows(self, seen: SeenSite, recipe: FeatureRecipe) -> bool:
-        """This takes a fit, which is saved where the test rows are still in the frame."""
+        """Whether the test rows get the new columns too. This takes a fit, unless they are still in the frame."""
         if len(seen.frames[0]) >= self._pipeline.rows:
             return True
         return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
 
     def _sample(self, taken: Matrix) -> TrainingSample:
+        """Return the model's input and labels in the `taken` rows, with only its most informative columns."""
         fit = self._unchanged
         kind = type(fit.estimator)
         targets = as_targets(fit.labels[taken], are_classes=fit.has_classes)
@@ -266,6 +269,7 @@ class _Search:
         )
 
     def _features(self, seen: SeenSite, rows: pd.DataFrame, targets: Matrix) -> list[Feature]:
+        """Return candidate features made of the columns at this site, without ids."""
         names = [name for name in self._columns(seen, "used", "unused") if rows[name].notna().any()]
         names.sort(key=lambda name: (rows[name].dtype.kind in "biuf", -association(as_matrix(rows[name]), targets)))
         sources = [name for name in names[:MAX_COLUMNS] if not is_id(rows[name])]
@@ -279,6 +283,7 @@ class _Search:
     def _evaluate(
         self, features: Iterable[Feature], seen: SeenSite, rows: pd.DataFrame, targets: Matrix
     ) -> dict[Feature, Matrix]:
+        """Compute the values of each feature. Drop those that fail, reuse a name or give the label away."""
         unused = self._columns(seen, "unused")
         taken = {*rows.columns, *self._roles, *assigned_columns(self._pipeline.regions)}
         columns = {}

@@ -115,6 +115,7 @@ class SiteWatcher:
         return [last] if first.site == last.site else [first, last]
 
     def _last_stack_site(self, callers: frozenset[str]) -> StackSite | None:
+        """Return the last place where columns can be stacked onto the training and test matrices, if any."""
         if self._fit is None or callers not in self._last:
             return None
         given = self._fit.given
@@ -142,6 +143,7 @@ class SiteWatcher:
         return _is_read_from(start, variable, self._pipeline.statements)
 
     def _note(self, region: RegionKey, key: str) -> None:
+        """Record the frames that the user's code has just above a statement, as places for new columns."""
         stack = [frame for frame, _ in traceback.walk_stack(sys._getframe(1))]
         variables = dict(stack[0].f_locals)
         statement = self._statements[region][key]

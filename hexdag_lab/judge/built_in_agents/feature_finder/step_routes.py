@@ -90,6 +90,7 @@ class StepRouter:
         return is_wider and self._pipeline.keeps_working(regions)
 
     def _routes(self, steps: Sequence[Feature], recipe: FeatureRecipe) -> Iterator[StepRoute]:
+        """Yield the ways to get the steps' raw columns to the model: inside its frame, or beside its matrix."""
         columns = list(dict.fromkeys(step.sources[0] for step in steps))
         route = self._plain_route(columns)
         models = list(self._models())
@@ -127,6 +128,7 @@ class StepRouter:
         yield from self._joining_routes(route, columns)
 
     def _plain_route(self, columns: Sequence[str]) -> StepRoute:
+        """Return the settings that all routes for these columns share, such as imports and names in use."""
         names = {name.id for name in name_nodes(*self._pipeline.statements, *self._pipeline.later)}
         return StepRoute(
             self._source.site,
@@ -138,7 +140,7 @@ class StepRouter:
         )
 
     def _models(self) -> Iterator[ModelPlace]:
-        """The file may construct its class several times. The scored one is usually the last."""
+        """Yield each place that constructs the model's class, last first, since that is usually the scored one."""
         calls = estimator_calls(self._pipeline.regions, self._imports)
         for call in reversed(calls):
             if call.name == type(self._unchanged.estimator).__name__:
@@ -157,7 +159,7 @@ class StepRouter:
             yield route._replace(lists=lists)
 
     def _joining_routes(self, route: StepRoute, columns: Sequence[str]) -> Iterator[StepRoute]:
-        """The columns are set aside, and joined to the frame that the file splits, or else to its parts."""
+        """Yield routes that set the columns aside, and join them to the frame that is split, or to its parts."""
         given = self._unchanged.given
         is_frame = isinstance(given, pd.DataFrame)
         if not self._is_aligned(given.index if is_frame else self._unchanged.index):
@@ -173,7 +175,7 @@ class StepRouter:
             yield route._replace(target=FeatureSite(seen.site.region, seen.site.statement, frames), suffix=suffix)
 
     def _is_aligned(self, index: pd.Index | None) -> bool:
-        """After `reset_index`, a row would get the text of another."""
+        """Whether `index` still names the table's rows. After `reset_index`, a row would get another's text."""
         is_undivided = len(self._frame) >= self._pipeline.rows
         return is_undivided and self._frame.index.is_unique and self._rows.equals(index)
 
@@ -201,6 +203,7 @@ def _cleaning(columns: pd.DataFrame) -> str:
 
 
 def _target_encoder(fit: FitInput) -> str:
+    """Return the code that constructs a seeded `TargetEncoder` for these labels."""
     # Whole numbers would count as classes.
     is_evident = fit.has_classes or np.mean(np.asarray(fit.labels, float) % 1 != 0) > MIN_FRACTIONAL_SHARE
     arguments = [] if is_evident else ['target_type="continuous"']

@@ -53,7 +53,7 @@ def write_steps(regions: Regions, route: StepRoute, steps: Sequence[Feature]) ->
 
 
 def _model_call(regions: Regions, route: StepRoute) -> EstimatorCall | None:
-    """Lines move and classes are replaced, so the model is known by what it is assigned to."""
+    """Find the call that constructs the route's model by what it is assigned to, since lines and classes change."""
     if route.model is None:
         return None
     region, label, number = route.model
@@ -83,6 +83,7 @@ class _StepWriter:
         self._edits: dict[RegionKey, list[TextEdit]] = {region: [] for region in regions}
 
     def write(self) -> dict[RegionKey, str]:
+        """Return the text of each region with the fitted steps and their imports written in."""
         if self._route.encoded:
             self._carry()
             region, line = self._encode_in_place(self._route.encoded)
@@ -128,6 +129,7 @@ class _StepWriter:
     # -- the transformer
 
     def _entries(self) -> Iterator[_TransformerEntry]:
+        """Yield the column transformer's entries: vectorizers, target encoding and one-hot encoding."""
         for step in self._words:
             column = quote(step.sources[0] + self._route.suffix, self._mark)
             yield _TransformerEntry(step.name, self._vectorizer(step), column)
@@ -156,6 +158,7 @@ class _StepWriter:
         return self._is_dense and not all(step.has_many_terms for step in self._words)
 
     def _transformer(self, variable: str, margin: str, options: Sequence[str]) -> list[str]:
+        """Return the lines that assign a `make_column_transformer(...)` to `variable`."""
         if self._needs_threshold:
             options = [*options, "sparse_threshold=0"]
         entries = list(self._entries())
@@ -175,6 +178,7 @@ class _StepWriter:
     def _item_lines(
         self, entries: Iterable[_TransformerEntry], margin: str, *, with_names: bool = False
     ) -> Iterator[str]:
+        """Yield the code of each entry as a tuple, on two lines if one is too long."""
         for entry in entries:
             start = f"({quote(entry.name, self._mark)}, " if with_names else "("
             line = f"{start}{entry.transformer}, {entry.columns}),"
@@ -186,6 +190,7 @@ class _StepWriter:
     # -- within the model
 
     def _wrap(self) -> tuple[RegionKey, int]:
+        """Put a column transformer before the model, or extend the user's. Return the region and line."""
         call = self._call
         if call is None:
             raise LookupError("no model")
@@ -257,7 +262,7 @@ class _StepWriter:
     # -- in the frames
 
     def _encode_in_place(self, site: FeatureSite) -> tuple[RegionKey, int]:
-        """Each column keeps its name and its place, so a plot of importances still fits."""
+        """Write lines that encode each column in its place, so that a plot of importances still fits."""
         [entry] = self._entries()
         variable = self._free_name("encoder")
         training, *others = (f"{frame}[{entry.columns}]" for frame in site.frames)
@@ -271,7 +276,7 @@ class _StepWriter:
     # -- beside the matrix
 
     def _stack(self) -> tuple[RegionKey, int]:
-        """The matrix has lost its index, but the labels still have it."""
+        """Write lines that stack the encoded columns onto each matrix, whose rows the labels' index tells."""
         route = self._route
         assert route.target is not None
         columns = self._set_aside()

@@ -47,6 +47,7 @@ def _kept_for(steps: Sequence[Feature], route: StepRoute, mark: str) -> Iterator
 
 
 def _write_columns(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str] | None:
+    """Return the regions with the recipe's new columns written in, or None if it no longer fits the code."""
     site = recipe.site
     if site is None:
         return None
@@ -86,7 +87,7 @@ def _write_columns(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, s
 def _place_of_setup(
     regions: Regions, recipe: FeatureRecipe, statement: ast.stmt, lists: Sequence[ColumnList]
 ) -> tuple[RegionKey, ast.stmt]:
-    """An encoder must be fitted above the first list that names its columns, and that may stand above the site."""
+    """Return the statement above which encoders are fitted: the site, or an earlier list that names their columns."""
     assert recipe.site is not None
     needed = {key for feature in recipe.features if feature.group for key in feature.lists}
     places = [(recipe.site.region, statement)]
@@ -141,6 +142,7 @@ def _is_borrowed(frame: str, statement: ast.stmt, text: str) -> bool:
 
 
 def _assignments(regions: Regions, site: FeatureSite, features: Sequence[Feature]) -> list[str]:
+    """Return the lines that assign the features to each frame, in a loop if that is shorter."""
     mark = quotation_mark(regions)
     computed = sorted((feature for feature in features if feature.expression), key=lambda feature: feature.sources)
     lines = [_assignment(feature, mark) for feature in computed]
@@ -181,6 +183,7 @@ def _extend(text: str, columns: ColumnList, items: Sequence[str]) -> TextEdit:
 
 
 def _shorten(text: str, columns: ColumnList, names: Collection[str]) -> Iterator[TextEdit]:
+    """Yield the edits that remove `names` from a list of columns in the code."""
     spans = [span(text, element) for element in columns.node.elts]
     staying = [index for index, name in enumerate(columns.names) if name not in names]
     if len(staying) < 2:  # a tuple would need a comma

@@ -36,7 +36,7 @@ class PlacedPrompt(NamedTuple):
 
     @property
     def template(self) -> PromptTemplate:
-        """It without the indentation that the code takes off, or that means nothing."""
+        """The prompt without the indentation that the code takes off, or that means nothing."""
         return self.written._replace(text=dedent(self.written.text))
 
     def submission(self, template: PromptTemplate) -> PromptSubmission:
@@ -82,6 +82,7 @@ class _NodePrompt(NamedTuple):
 
 
 def _in_graph(study: Study, experiment: Experiment) -> PlacedPrompt | None:
+    """Return the longest prompt in the nodes that may change, with a function that replaces it."""
     terms = study.terms
     of_nodes = _sent_prompts(study, experiment)
     dag = experiment.dag
@@ -105,7 +106,7 @@ def _sent_prompts(study: Study, experiment: Experiment) -> dict[str, list[str]]:
 
 
 def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> PromptSubmission:
-    """The nodes for the open rows and for the holdout may each have the prompt."""
+    """Return a submission that writes the prompt into each node that has it, also the one for the holdout."""
     submission: PromptSubmission = {}
     for place in places:
         if not any(place.node in by_node for by_node in submission.values()):  # a parameter wins over its default
@@ -114,6 +115,7 @@ def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> Pro
 
 
 def _prompts_of(spec: NodeSpec, study: Study, prompts: Sequence[str]) -> Iterator[_NodePrompt]:
+    """Yield the templates in a node's parameters, code and helpers that match the prompts it has sent."""
     function = source_of(spec, study.shipping)
     function = function if is_text(spec) else undecorated(function)
     source = spec.source

@@ -84,6 +84,7 @@ class PromptSearch:
         return (found or parent).template
 
     def _changes(self, parent: Experiment, prompt: PlacedPrompt) -> Iterator[PromptSubmission]:
+        """Yield a submission for each idea that is new, allowed and within the budget."""
         wrong = self._study.wrong_rows(parent)
         if not self._study.wrong_rows("best").rows:
             return
@@ -96,6 +97,7 @@ class PromptSearch:
                 yield {**prompt.submission(template), "base": parent.id, "reason": title, "summary": summary}
 
     def _ideas(self, prompt: PlacedPrompt, wrong: WrongRows) -> Iterator[tuple[str, PromptTemplate]]:
+        """Yield new prompts with their titles: first the layouts, which are free, then a model's rewordings."""
         study = self._study
         old = prompt.template
         labels = wrong.labels if are_classes(wrong.labels, wrong.total) else ()
@@ -125,7 +127,7 @@ class PromptSearch:
         return not has_failed and len(looks) < MAX_QUESTIONS and len(since_gain) < MAX_QUESTIONS_WITHOUT_GAIN
 
     def _can_pay_for(self, template: PromptTemplate, prompt: PlacedPrompt, wrong: WrongRows) -> bool:
-        """An experiment is of use only if the money also lasts for the verdict on it, or on the best so far."""
+        """Whether the money lasts for an experiment with this prompt, and for a verdict on it or on the best."""
         study = self._study
         calls = study.terms.calls
         baseline = find_prompt(study, study.baseline) or prompt
@@ -143,6 +145,7 @@ class PromptSearch:
         return can_pay
 
     def _discard_longer_prompts(self) -> None:
+        """Discard our best experiment for as long as another of ours does as well with a shorter prompt."""
         study = self._study
         best = study.best
         if best not in self._own or best.score is None or (prompt := find_prompt(study, best)) is None:
@@ -162,6 +165,6 @@ class PromptSearch:
 
 
 def _is_allowed(old: PromptTemplate, new: PromptTemplate, wrong: WrongRows) -> bool:
-    """A label or a wording may look like a placeholder, or have the words of a row."""
+    """Whether a new prompt has the same placeholders as the old one, and copies the words of no row."""
     written = new if new.style == "f-string" else PromptTemplate.parse(new.value(), new.style)
     return written.all_placeholders() == old.all_placeholders() and not copies_row(old.text, new.text, wrong.inputs)

@@ -87,6 +87,7 @@ class OwnerChoices(NamedTuple):
         return None  # as for interactions, where the libraries differ on the columns that are in no group
 
     def _class_weights(self, name: str, code: str, family: Family) -> dict[str, str] | None:
+        """Translate the user's class weights into arguments of `family`. Return None if it has no equivalent."""
         weights = self.stated[name].value
         kinds = [requirement.kind for requirement in self.stated.values()]
         if kinds.count("class weights") != 1 or not family.has("class_weight"):
@@ -116,6 +117,7 @@ class OwnerChoices(NamedTuple):
         return None
 
     def _monotonic(self, directions: object, code: str, family: Family) -> dict[str, str] | None:
+        """Translate monotonic constraints into arguments of `family`. Return None if it has no equivalent."""
         losses = [requirement.value for requirement in self.stated.values() if requirement.kind == "loss"]
         if any(loss != USUAL_LOSS for loss in losses):  # those refit the leaves, which ignores the constraint
             return None
@@ -142,7 +144,7 @@ def choices_of(call: EstimatorCall, text: str, original_kinds: Collection[str] |
 
 
 def _suits_histogram_boosting(weights: object) -> bool:
-    """It looks up the weights by the numbers that it gives the classes, from 0."""
+    """Whether histogram boosting can take these class weights. It numbers the classes from 0."""
     return weights == "balanced" or (isinstance(weights, dict) and set(weights) == set(range(len(weights))))
 
 

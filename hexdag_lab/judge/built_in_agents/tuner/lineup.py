@@ -148,6 +148,7 @@ class Lineup(NamedTuple):
         return *(with_losses or [dict(first)]), *others
 
     def _usual_starts(self, family: Family) -> tuple[StartingPoint, ...]:
+        """Return the settings with which to begin tuning a family, given the kind and size of the data."""
         has_words = self.data.is_sparse or (self.facts.was_kept_dense and self.task == "regressor")
         if has_words and family.word_starts:
             return family.word_starts
@@ -215,6 +216,7 @@ class Lineup(NamedTuple):
         return sorted(self.usage.needs - {"predict_proba", "decision_function"})
 
     def _suits(self, family: Family) -> bool:
+        """Whether a model of this family can take the data and replace the user's without breaking the code."""
         if self.usage.is_searched or self.keeps_model or self.choices.obstacles(family):
             return False
         if self.data.is_sparse and not family.takes_sparse:

@@ -80,7 +80,7 @@ def _original_call(calls: Sequence[EstimatorCall], model: LocatedModel) -> Estim
 def _successor(
     original: EstimatorCall, old: Sequence[EstimatorCall], new: Sequence[EstimatorCall]
 ) -> EstimatorCall | None:
-    """Lines move and classes are replaced, so a model is known by what it is assigned to."""
+    """Find the call that replaces `original` in new code by what it is assigned to, since lines and classes change."""
     before = [call for call in old if (call.place, call.label) == (original.place, original.label)]
     after = [call for call in new if (call.place, call.label) == (original.place, original.label)]
     if not after and len(old) == len(new) == 1 and new[0].label == original.label:  # it has moved to another cell

@@ -35,7 +35,7 @@ def pipeline_around(text: str, model: ast.Call) -> ModelPipeline | None:
 
 
 def _is_of_pipeline(pairs: ast.List, text: str) -> bool:
-    """A list of names and models may also be one that the user compares."""
+    """Whether a list of names and models is the steps of a `Pipeline`, and not one that the user compares."""
     calls = (node for node in nodes_in(text) if isinstance(node, ast.Call) and called_name(node).endswith("Pipeline"))
     return any(pairs in (*call.args, *(keyword.value for keyword in call.keywords)) for call in calls)
 

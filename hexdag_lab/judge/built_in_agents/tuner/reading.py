@@ -138,6 +138,7 @@ def _class_name(function: ast.expr, imports: Mapping[str, str]) -> str:
 
 
 def _arguments(call: ast.Call, text: str, texts: Iterable[str]) -> tuple[dict[str, ast.expr], ast.expr | None]:
+    """Return a call's keyword arguments by name, and the `**` expression that could not be read, if any."""
     arguments = {}
     unpacked = None
     for keyword in call.keywords:

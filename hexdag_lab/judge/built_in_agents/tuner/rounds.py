@@ -59,7 +59,7 @@ def find_rounds(
 
 
 def _validation_parts(groups: NDArray[Any], *, is_ordered: bool) -> list[NDArray[np.bool_]]:
-    """Groups stay together, and in a forecast the last period is scored."""
+    """Return masks of the rows to validate on. Groups stay together, and a forecast uses the last period."""
     ranks = np.unique(groups, return_inverse=True)[1]
     count = ranks.max() + 1
     if is_ordered:
@@ -115,6 +115,7 @@ class _LossCurve:
         return [self._loss(predicted) for predicted in self._stages(rounds)]
 
     def _stages(self, rounds: int) -> Iterator[NDArray[Any]]:
+        """Yield the model's predictions for the scored rows after every `STEP` boosting rounds."""
         model = self._model
         if self._family is not LIGHTGBM:
             stages = (model.staged_predict_proba if self._has_classes else model.staged_predict)(self._scored)

@@ -183,7 +183,7 @@ def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
 
 
 def _best_for_its_time(scored: Sequence[Attempted], noise: float) -> Candidate:
-    """Each step from much slower settings is slow too, which a gain within the noise is not worth."""
+    """Return the best candidate that is not much slower than another whose gain is the same within the noise."""
     top = max(_gains(scored))
     close = [past for past in scored if (past.gain or 0.0) >= top - noise]
     quickest = min(past.seconds for past in close)

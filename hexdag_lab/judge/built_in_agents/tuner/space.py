@@ -132,6 +132,7 @@ class SearchSpace:
         return scored_calls(texts, self._imports, self._code.score, self._code.model)
 
     def _make_lineup(self, data: ModelInput) -> Lineup:
+        """Collect what decides which models may replace the user's: the data, the metric and how it is used."""
         code, model = self._code, self._model
         texts = [*code.above, *code.texts.values()]
         usage = usage_of(model, [statement for text in (*texts, *code.below) for statement in statements_in(text)])
@@ -260,6 +261,7 @@ class SearchSpace:
         return knobs | {(WORDS, name): knob for name, knob in self._word_knobs.items() if model}
 
     def _knobs_of(self, family: Family, call: EstimatorCall) -> dict[str, Knob]:
+        """Return a family's tunable arguments for this call, with class weights and losses where allowed."""
         knobs = dict(family.knobs)
         choices = self._choices(call)
         if call.task == "classifier" and choices.allows_tuning("class weights"):
@@ -408,6 +410,7 @@ class SearchSpace:
         return text
 
     def _edits(self, index: int, candidate: Candidate) -> list[writing.TextEdit]:
+        """Return the edits that give the estimator call at `index` the candidate's class and arguments."""
         call = self._calls[index]
         text, is_model = self._code.texts[call.place], call is self._model
         is_replaced = is_model and self._is_replaced(candidate.model)

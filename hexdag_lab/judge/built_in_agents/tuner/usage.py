@@ -95,7 +95,7 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
 
 
 def _varied_arguments(model: EstimatorCall, nodes: Sequence[ast.AST]) -> set[str]:
-    """As in `for k in ks: KNeighborsClassifier(n_neighbors=k)`. Another model would be the same in each turn."""
+    """Return the arguments that a loop varies, as `n_neighbors` in `for k in ks: Model(n_neighbors=k)`."""
     loops = (node for node in nodes if isinstance(node, ast.For) and model.node in ast.walk(node))
     counters = {name.id for loop in loops for name in name_nodes(loop.target)}
     varied = {name for name, value in model.arguments.items() if counters & {used.id for used in name_nodes(value)}}
@@ -167,6 +167,7 @@ def _transforms_with(model: EstimatorCall, call: ast.Call) -> bool:
 
 
 def _own_search(model: EstimatorCall, calls: Sequence[ast.Call], statements: Sequence[ast.stmt]) -> OwnSearch | None:
+    """Return the user's grid or random search over this model, if it is the only search in the code."""
     searches = {call for call in calls if _SETS_ARGUMENTS.fullmatch(called_name(call))}
     if len(searches) != 1 or any(_NEEDS_GRID.search(ast.unparse(statement)) for statement in statements):
         return None

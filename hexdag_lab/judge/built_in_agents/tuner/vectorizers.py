@@ -44,7 +44,7 @@ class VectorizerCall(NamedTuple):
 
     @property
     def arguments(self) -> dict[str, ast.expr]:
-        """Its keywords."""
+        """The call's keyword arguments, by name."""
         return {str(keyword.arg): keyword.value for keyword in self.node.keywords}
 
     def setting(self, name: str) -> Verbatim | None:
@@ -127,6 +127,7 @@ class Vectorizers:
         return {name: str(value) for name, value in values.items() if value != self.value_of(name)}
 
     def _rewrite(self, call: VectorizerCall, changed: Mapping[str, str]) -> writing.TextEdit:
+        """Return the edit that gives a vectorizer's call the changed settings."""
         text = self._texts[call.place]
         arguments = {name: text[slice(*writing.span(text, value))] for name, value in call.arguments.items()}
         if "ngram_range" in changed:

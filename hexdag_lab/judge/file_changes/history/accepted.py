@@ -80,6 +80,7 @@ def _series(versions: Sequence[FileVersion]) -> list[list[FileVersion]]:
 
 
 def _related_numbers(version: FileVersion, earlier: Sequence[FileVersion]) -> Iterator[int]:
+    """Yield the numbers of the versions that this one was judged against, or that it restores."""
     for score in version.scores:
         if score.verdict in (None, "unchecked"):
             continue

@@ -101,5 +101,5 @@ def _lines_of_file(code: FileCode) -> Counter[str]:
 
 
 def _counted(lines: Iterable[str]) -> Counter[str]:
-    """A formatter may have changed blanks and quotes."""
+    """Count each line of code, ignoring blanks and the style of quotes, which a formatter may have changed."""
     return Counter("".join(line.split()).replace("'", '"') for line in lines if not is_prose(line))

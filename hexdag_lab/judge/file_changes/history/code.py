@@ -87,7 +87,7 @@ def has_same_statements(code: FileCode, other: FileCode) -> bool:
 
 
 def _begin_alike(code: FileCode, other: FileCode) -> bool:
-    """Partial code may end within a function, so its lines are compared and not its statements."""
+    """Whether two versions agree as far as the partial one goes. It may end in a function, so lines are compared."""
     lines = code_lines(code.cells)
     other_lines = code_lines(other.cells)
     sides = ((code, lines), (other, other_lines))

@@ -99,7 +99,7 @@ def pair_cells(old: Mapping[int, str], new: Mapping[int, str]) -> list[CellPair]
 
 
 def _identities(cells: Mapping[int, str]) -> list[Hashable]:
-    """A cell of comments is known by its text."""
+    """Return what identifies each cell in a diff: its statements, or its text if it has only comments."""
     return [keys or cells[number].strip() for number, keys in keys_by_cell(cells).items()]
 
 

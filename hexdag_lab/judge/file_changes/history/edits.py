@@ -54,6 +54,7 @@ def edits_to(wanted: FileCode, number: int, *, has_secrets: bool) -> tuple[list[
 
 
 def _settings_edit(path: Path, content: bytes, number: int, *, has_secrets: bool) -> FileEdit:
+    """Return the edit that restores a settings file. Masked secrets get their values from the present file."""
     try:
         present = path.read_bytes() if path.exists() else b""
     except OSError as error:
@@ -98,6 +99,7 @@ def _script_edit(document: Document, text: str) -> FileEdit:
 
 
 def _notebook_edit(document: Document, present: Mapping[int, str], cells: list[RestoredCell]) -> FileEdit:
+    """Return the edit that gives a notebook the restored cells, and clears the outputs of those that change."""
     if document.data and cells == [RestoredCell(*cell) for cell in present.items()]:
         return FileEdit(document, document.data, "")
     text = document.data.decode(document.encoding) or json.dumps(_EMPTY_NOTEBOOK)

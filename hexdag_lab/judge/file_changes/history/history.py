@@ -303,6 +303,7 @@ class FileHistory(Sequence[FileVersion]):
 
 
 def _score_of(check: FileCheck, is_accepted: bool | None) -> RecordedScore:
+    """Convert a check's score and verdict into the record that the history stores."""
     score, comparison = check.score, check.comparison
     return RecordedScore(
         metric="" if score is None else score.metric,

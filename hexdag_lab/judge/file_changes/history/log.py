@@ -147,6 +147,7 @@ class HistoryLog:
         self.owner = connection.owner.id
 
     def _read(self, connection: Connection) -> HistoryHead | None:
+        """Read and apply the journal's new rows, and return its head, or None if the file has no history."""
         self._use_lab_of(connection)
         self.entry = self.entry or self._find(connection.run(read_index(connection.store)).entries)
         head = None
@@ -193,6 +194,7 @@ class HistoryLog:
                 _log.warning("row %d in the history of %s cannot be read: %s", row.seq, self.path.name, error)
 
     def _apply(self, event: HistoryEvent) -> None:
+        """Update the versions, scores and answers in memory with one event of the journal."""
         match event:
             case FileVersionRecorded(at, number, by, title, code, origin):
                 read_code = partial(self.shelf.code, code, self.path)

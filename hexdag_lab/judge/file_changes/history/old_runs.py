@@ -104,6 +104,7 @@ def old_versions(connection: Connection, path: Path) -> list[OldVersion]:
 
 
 def _runs_of(connection: Connection, path: Path) -> Iterator[tuple[RunState, FilePlan]]:
+    """Yield the state and plan of each run that has studied this file, also under an earlier name."""
     files = studied_files(connection)
     runs: dict[Path, list[tuple[RunState, FilePlan]]] = {}
     for run, present in files.items():
@@ -175,7 +176,7 @@ def _notebook_cells(plan: FilePlan, regions: Mapping[int, str]) -> dict[int, str
 
 
 def _code_below(plan: FilePlan) -> str:
-    """`below` begins with the statements between the changeable cells, which the gaps have already."""
+    """Return the code below the changeable cells, without the statements between them, which the gaps have."""
     lines = plan.context.below.splitlines()
     for line in (line.rstrip() for gap in plan.context.gaps for line in gap.splitlines()):
         if lines[:1] == [line]:

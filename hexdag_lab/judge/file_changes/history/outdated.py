@@ -106,5 +106,5 @@ def _path_in(node: ast.expr, values: Mapping[str, ast.expr]) -> str | None:
 
 
 def _exists(folder: Path, path: str) -> bool:
-    """A script may also run from the working directory."""
+    """Whether a path exists from the file's folder or from the working directory, where a script may also run."""
     return bool(path) and any(os.path.exists(start / path) for start in (folder, Path()))  # noqa: PTH110

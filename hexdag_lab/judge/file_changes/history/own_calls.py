@@ -63,6 +63,7 @@ class _Sorter:
         return SortedCell(user_statements, frozenset(self._our_lines - self._user_lines))
 
     def _keep_user_statements(self, statements: Iterable[ast.stmt]) -> list[ast.stmt]:
+        """Return the statements without bare strings and without ours, and note the lines of ours."""
         user_statements = []
         for node in statements:
             if isinstance(node, ast.Expr) and string_of(node.value) is not None:
@@ -94,6 +95,7 @@ class _Sorter:
         return not node.names
 
     def _is_ours(self, node: ast.stmt) -> bool:
+        """Whether a statement calls this library or uses a result of it. Notes the names that it binds."""
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             return False
         chains = [attribute_chain(part.func) for part in run_at_once(node) if isinstance(part, ast.Call)]

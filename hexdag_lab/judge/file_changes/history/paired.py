@@ -57,6 +57,7 @@ def _saved_at(path: Path) -> float:
 
 
 def _is_ahead(partner: Path, path: Path) -> bool:
+    """Whether the paired file is the newer of the two and has other code than `path`."""
     lead = _saved_at(partner) - _saved_at(path)
     # Of two files with the same time, as after a checkout, Jupyter takes the text file.
     if lead < 0 or (lead == 0 and is_notebook(partner.name)):

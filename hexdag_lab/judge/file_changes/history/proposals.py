@@ -51,6 +51,7 @@ def score_before_fix(state: RunState, version: Version) -> RecordedScore | None:
 
 
 def _score_of(state: RunState, version: Version) -> RecordedScore:
+    """Return the test score and verdict of the proposal or fix that has made this version."""
     proposal = state.proposals.get(version.proposal or "")
     plan = plan_of(state)
     if proposal is not None and proposal.fix is not None:

@@ -86,7 +86,7 @@ class _Step:
             self._editors_cells = cells_that_run(document_of(file.name, edits[0].data)) if edits else None
 
     def _with_prompt_files(self, code: FileCode) -> FileCode:
-        """The pull of a prompt may change nothing but a text file."""
+        """Return the code with the latest version's settings if the pull can change a prompt's text file."""
         latest = self._log.latest
         if latest is None or all(map(is_code, files_in(self._state.dag.nodes.get(CELLS)))):
             return code
@@ -117,6 +117,7 @@ class _Step:
         return outdated_by(self._before, after)
 
     def _record_pull(self, after: FileCode) -> None:
+        """Record the pulled code as a new version, with the authors, title and score of its proposals."""
         pulled = versions_missing_in(self._before, self._state)
         before = self._log.latest
         unfixed = score_before_fix(self._state, pulled[0]) if self._is_measured else None
@@ -128,7 +129,7 @@ class _Step:
         self._keep_answers()
 
     def _keep_answers(self) -> None:
-        """The study has paid for the answers to the new prompt, so the next check need not."""
+        """Store the answers that the study has paid for in the history, so that the next check can reuse them."""
         plan = plan_of(self._state)
         if plan is None or plan.prompt is None:
             return

@@ -35,7 +35,7 @@ def splice_script(present: str, wanted: str) -> str:
 
 
 def _splice(present: str, wanted: str, ours: Collection[int], old_ours: Collection[int]) -> str:
-    """Comments come and go with the lines of code that they touch. The others stay, as do Markdown and our calls."""
+    """Give `present` the code of `wanted`. Comments go with their lines; other ones, Markdown and our calls stay."""
     kept = {*ours, *_markdown_lines(present)}
     text = "".join(_merge_lines(present, wanted, kept, {*old_ours, *_markdown_lines(wanted)}, keeps_prose=True))
     exact = "".join(_merge_lines(present, wanted, ours, old_ours, keeps_prose=False))
@@ -126,6 +126,7 @@ class _CellSplicer:
         return present == [key for _, then in pairs if then for key in self._wanted_keys[then]]
 
     def _restore(self, now: int | None, then: int | None) -> RestoredCell | None:
+        """Return the restored cell for a present and an old position, or None if no cell belongs there."""
         if then in self._moved:
             return RestoredCell(self._moved[then], self.user_cells[self._moved[then]], is_moved=True)
         if now in self._moved.values():

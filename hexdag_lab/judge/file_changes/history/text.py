@@ -46,6 +46,7 @@ def answer_lines(answers: Mapping[str, bool]) -> list[str]:
 
 
 def _headlines(name: str, versions: Sequence[FileVersion], width: int) -> list[str]:
+    """Return the heading, in one or two lines: the file, its number of versions, and the metric."""
     text = f"{name}: {counted(len(versions), 'version')}"
     scored = _on_latest_metric(versions)
     if not scored:
@@ -61,7 +62,7 @@ def _headlines(name: str, versions: Sequence[FileVersion], width: int) -> list[s
 
 
 def _on_latest_metric(versions: Sequence[FileVersion]) -> list[FileVersion]:
-    """Scores of two metrics cannot share an axis."""
+    """Return the versions that have a score in the latest metric, since two metrics cannot share an axis."""
     scored = [version for version in versions if version.value is not None]
     return [version for version in scored if version.score.metric == scored[-1].score.metric]
 
@@ -136,6 +137,7 @@ def scored_on_other_rows(versions: Sequence[FileVersion]) -> set[int]:
 
 
 def _table(versions: Sequence[FileVersion], on_other_rows: set[int], width: int) -> list[str]:
+    """Return the lines of the table of versions, with footnotes for scores that are not comparable."""
     comparable = _on_latest_metric(versions)
     marks = {version.number: OTHER_ROWS for version in comparable if version.number in on_other_rows}
     marks |= {version.number: OTHER_METRIC for version in versions if version not in comparable}

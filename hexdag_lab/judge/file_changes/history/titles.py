@@ -101,6 +101,7 @@ def _statements(cells: Mapping[int, str]) -> list[ast.stmt]:
 
 
 def _changes(old: Sequence[ast.stmt], new: Sequence[ast.stmt]) -> Iterator[_Change]:
+    """Yield a phrase for each statement that was added, removed, moved or edited."""
     was = list(map(ast.dump, old))
     now = list(map(ast.dump, new))
     for tag, a, b, c, d in SequenceMatcher(None, was, now, autojunk=False).get_opcodes():
@@ -216,6 +217,7 @@ def _string_of(node: ast.expr) -> str:
 
 
 def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:
+    """Yield a phrase for each difference between two calls, in their function or their arguments."""
     called = _callee_name(new)
     if _callee_name(old) != called:
         yield _instead("", _callee_name(old), called)
@@ -235,6 +237,7 @@ def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:
 
 
 def _differences_of_items(old: Sequence[ast.expr], new: Sequence[ast.expr], name: str) -> Iterator[str]:
+    """Yield phrases for how two lists differ, such as "Add 'age' to features"."""
     was = _texts(old)
     now = _texts(new)
     added = [text for text in now if text not in was]

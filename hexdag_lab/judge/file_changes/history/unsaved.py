@@ -75,7 +75,7 @@ def check_kernel(notebook: Path, versions: Sequence[FileVersion]) -> None:
 
 
 def _runs(shell: InteractiveShell, notebook: Path) -> bool:
-    """A Jupyter server may name the notebook from its own folder."""
+    """Whether this kernel runs the notebook, which a Jupyter server may name from its own folder."""
     named = Path(shell.user_ns.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
     return notebook in (named.resolve(), Path(named.name).resolve())
 

@@ -38,7 +38,7 @@ def find_uses_beside(log: HistoryLog, run: str, at_opening: HoldoutUses) -> Hold
 
 
 def _count_uses(log: HistoryLog, test_rows: str, user: int, predictions: str, own_run: str = "") -> HoldoutUses:
-    """`user` is the number of the version that makes the `predictions`."""
+    """Count the distinct uses of the test rows, including that by the version `user` with these `predictions`."""
     numbers = {user, *_scored_versions(log, test_rows)}
     proposals: list[Marks] = []
     for state in _studies(log, but=own_run):
@@ -54,6 +54,7 @@ def _count_uses(log: HistoryLog, test_rows: str, user: int, predictions: str, ow
 
 
 def _scored_versions(log: HistoryLog, test_rows: str) -> Iterator[int]:
+    """Yield the numbers of the versions that have been scored on these test rows, perhaps repeatedly."""
     for version in log.versions.values():
         for score in version.scores:
             base = None if score.base is None or score.verdict == "unchecked" else log.versions.get(score.base)
@@ -94,6 +95,7 @@ def _marks_of_proposals(state: RunState) -> Iterator[Marks]:
 
 
 def _marks_of_version(version: FileVersion, test_rows: str) -> Marks:
+    """Return the keys by which two uses of the test rows count as one: predictions, number, code, proposal."""
     marks = _marks_of_predictions(score.predictions for score in version.scores if score.test_rows == test_rows)
     marks.add(("version", version.number))
     if (code := version.stored_code) is not None:

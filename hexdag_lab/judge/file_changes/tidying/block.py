@@ -123,6 +123,7 @@ class ModelBlock:
         return any(variable.models and new not in variable.models for variable in self.variables_in(code))
 
     def _classify(self, text: ParsedCode, body: Sequence[ast.stmt], parent: ast.AST | None) -> Iterator[BlockStatement]:
+        """Yield each statement with its role: about this model, a rival, both or neither."""
         for node in body:
             is_own = self.is_own(node)
             has_rival = self.has_rival(node)
@@ -277,6 +278,7 @@ class ModelBlock:
     # -- what the user ships
 
     def _followers(self, rest: Sequence[BlockStatement]) -> list[BlockStatement]:
+        """Return those of `rest` that save or use the final model, with the statements that they depend on."""
         binding = [
             run for run in self.runs if any(self.set_by(statement) & {*self.variables} for statement in run.statements)
         ]

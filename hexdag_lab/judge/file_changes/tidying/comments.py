@@ -77,7 +77,7 @@ def comments_at(text: ParsedCode, call: ast.Call) -> Iterator[CodeComment]:
 
 
 def _looks_like_variable(word: str) -> bool:
-    """In a comment, "rf" and "forest_model" quote a variable, but "forest" is English."""
+    """Whether a word in a comment quotes a variable, as "rf" and "forest_model" do. "forest" is English."""
     return not word.isalpha() or len(word) <= len("dtree")
 
 
@@ -86,7 +86,7 @@ def _is_within(offset: int, words: list[re.Match[str]]) -> bool:
 
 
 def _comments_in(text: ParsedCode) -> Iterator[CodeComment]:
-    """The tokenizer cannot read magics, so this takes each # that is in no string."""
+    """Yield the comments, each from a # that is in no string. The tokenizer would fail on magics."""
     strings = [node for node in text.nodes if isinstance(node, ast.Constant | ast.JoinedStr)]
     outermost = (node for node in strings if not any(isinstance(outer, ast.JoinedStr) for outer in text.around(node)))
     spans = [span(text.text, node) for node in outermost if "#" in ast.unparse(node)]

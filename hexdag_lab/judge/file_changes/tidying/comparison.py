@@ -79,7 +79,7 @@ def compared_in(flow: ModelFlow, site: ModelSite) -> EntryList | None:
 
 
 def _listed_as(flow: ModelFlow, site: ModelSite) -> ast.expr:
-    """A model may get a variable that is read only once, in the list."""
+    """Return what stands for a model in a list: its variable if that is read only once, or else its call."""
     match site.text.statement_of(site.call):
         case ast.Assign([ast.Name() as target], value) if len(flow.models_of(value)) == 1:
             uses = [node for _, node in flow.variable_of[target].uses if node is not target]
@@ -99,6 +99,7 @@ def _stays_a_model(flow: ModelFlow, text: ParsedCode, node: ast.expr) -> bool:
 
 
 def _entries_of(text: ParsedCode, node: ast.AST) -> list[ListEntry]:
+    """Return the entries of a list, tuple or dict, or the statements that add to the same collection."""
     match node:
         case ast.List(items) | ast.Tuple(items):
             return [(item,) for item in items]
@@ -118,7 +119,7 @@ def _adds_to(statement: ast.stmt) -> str:
 
 
 def _is_comparison(flow: ModelFlow, compared: EntryList) -> bool:
-    """The code must take each entry in turn, or a further one would not be scored."""
+    """Whether the code takes each entry of the list in turn, so that a further one would be scored too."""
     statement = compared.statement
     if any(
         isinstance(node, ast.Call) and _ENSEMBLE.search(called_name(node))
@@ -183,6 +184,7 @@ def add_entry(
 
 
 def _shifted_positions(model: ReplacedModel, lists: Sequence[EntryList]) -> PlacedEdits | None:
+    """Return the edits that keep indexes such as `models[0]` true once the new model is the last entry."""
     models = lists[0]
     nodes: list[ast.AST] = []
     for entry_list in lists:
@@ -211,7 +213,7 @@ def _is_one_item(value: ast.AST) -> bool:
 
 
 def _is_inside(inner: EntryList, outer: EntryList) -> bool:
-    """Such a list moves with the entry that has it, as the settings in a dict of grids do."""
+    """Whether a list lies within the model's entry of another, and so moves with it, as in a dict of grids."""
     start, end = outer.span_of(outer.position)
     first, _ = inner.span_of(0)
     _, last = inner.span_of(-1)
@@ -224,6 +226,7 @@ def _edits_within(entry_list: EntryList, edits: PlacedEdits) -> PlacedEdits:
 
 
 def _move(entry_list: EntryList, original: str, edits: PlacedEdits) -> PlacedEdits:
+    """Return the edits that put the original entry back, and append its edited form as the last entry."""
     start, end = entry_list.span_of(entry_list.position)
     inside = _edits_within(entry_list, edits)
     new = edited(entry_list.written, {TextEdit(edit.start - start, edit.end - start, edit.text) for _, edit in inside})
@@ -236,6 +239,7 @@ def _move(entry_list: EntryList, original: str, edits: PlacedEdits) -> PlacedEdi
 
 
 def _append_entry(entry_list: EntryList, new: str) -> Iterator[TextEdit]:
+    """Yield the edit that appends `new` to the list, in the layout of the user's entries."""
     text = entry_list.text.text
     start, end = entry_list.span_of(-1)
     margin = margin_at(text, start)
@@ -287,7 +291,7 @@ def _parallel_lists(model: ReplacedModel, compared: EntryList, edits: PlacedEdit
 
 
 def _zipped_with_models(model: ReplacedModel) -> set[ast.AST]:
-    """`zip` would drop the new model in silence, and `colors[i]` would fail for it."""
+    """Return the lists that are paired with the models by `zip` or an index, and so need a further item too."""
     flow = model.flow
     partners: list[ast.expr] = []
     for node in (node for text in model.code for node in text.nodes):

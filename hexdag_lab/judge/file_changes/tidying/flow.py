@@ -55,6 +55,7 @@ class _NameScope:
         self.read_later: set[str] = set()
 
     def variable(self, name: str, *, is_new: bool = False) -> FlowVariable:
+        """Return the variable that a name means in this scope. With `is_new`, an assignment may start another."""
         scope, is_later = self, False
         while scope.outer is not None and name not in scope.local:
             is_later |= scope.runs_later
@@ -101,7 +102,7 @@ class ModelFlow:
     # -- variables
 
     def _visit(self, node: ast.AST, scope: _NameScope, *, is_certain: bool) -> None:
-        """`is_certain`: the node runs exactly once, so that its assignment ends the name's earlier value."""
+        """Record a node's reads and assignments. If `is_certain`, it runs exactly once and ends earlier values."""
         if isinstance(node, Function | ast.Lambda):
             return self._visit_function(node, scope, is_certain=is_certain)
         if isinstance(node, _COMPREHENSIONS):
@@ -151,6 +152,7 @@ class ModelFlow:
             self._bind(target, value, scope, is_certain=is_certain)
 
     def _bind(self, target: ast.expr, value: ast.expr, scope: _NameScope, *, is_certain: bool) -> None:
+        """Record that `value` is assigned to `target`: a name, a tuple, or a part of a variable."""
         match target, value:
             case ast.Name(name), _:
                 self._use(target, scope.variable(name, is_new=is_certain)).values.append(value)
@@ -166,6 +168,7 @@ class ModelFlow:
                     scope.variable(root).contents.append(value)
 
     def _visit_function(self, node: Function | ast.Lambda, scope: _NameScope, *, is_certain: bool) -> None:
+        """Record a function as the value of its name, and visit its body in a scope of its own."""
         for outer in (*node.args.defaults, *filter(None, node.args.kw_defaults), *getattr(node, "decorator_list", ())):
             self._visit(outer, scope, is_certain=False)
         body: Sequence[ast.AST] = [node.body] if isinstance(node, ast.Lambda) else node.body
@@ -213,6 +216,7 @@ class ModelFlow:
                         attributes[name].is_fixed = True
 
     def _is_user_object(self, node: ast.AST) -> bool:
+        """Whether an expression is an instance of a class that the user has defined."""
         match node:
             case ast.Name("self"):
                 return True
@@ -239,6 +243,7 @@ class ModelFlow:
         return next((value for value in values if isinstance(value, Function)), None)
 
     def _note_passing(self, text: ParsedCode, node: ast.AST) -> None:
+        """Record the values that a call adds to a collection, or passes to the parameters of a user's function."""
         match node:
             case ast.Call(ast.Attribute(ast.Name() as owner, method), args) if method in _ADDS:
                 if owner in self.variable_of:
@@ -256,6 +261,7 @@ class ModelFlow:
     # -- models
 
     def _spread(self) -> None:
+        """Propagate the models from values to variables until nothing changes."""
         has_grown = True
         while has_grown:
             has_grown = False
@@ -272,6 +278,7 @@ class ModelFlow:
         return frozenset(model for node in nodes for model in self._models_in(node))
 
     def _models_in(self, node: ast.AST) -> Iterator[ast.Call]:
+        """Yield the constructor calls of the models from which this node's value may come."""
         match node:
             case ast.Name(ctx=ast.Load()) if node in self.variable_of:
                 yield from self.variable_of[node].models

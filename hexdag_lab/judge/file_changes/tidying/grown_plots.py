@@ -45,6 +45,7 @@ def grown_plots(before: Sequence[ParsedCode], after: Sequence[ParsedCode]) -> It
 
 
 def _extended_by(statement: ast.stmt, old: Sequence[ast.stmt]) -> Iterator[str]:
+    """Yield the names of the frames or lists to which a new statement adds columns."""
     match statement:
         case ast.Assign(targets=[ast.Subscript(value=ast.Name(frame)) as column]):
             targets = (target for other in old if isinstance(other, ast.Assign) for target in other.targets)
@@ -125,6 +126,7 @@ def _drawn_by(statement: ast.stmt, grown: dict[str, str]) -> str:
 
 
 def _sources_of_plot(call: ast.Call, grown: dict[str, str]) -> Iterator[str]:
+    """Yield, for the columns or data that a plot draws, the extended list or table from which they come."""
     chosen = [keyword.value for keyword in call.keywords if keyword.arg in _CHOOSING]
     match call.args:
         case [ast.Constant(str()) | ast.List() as columns, *_]:  # as in `df.hist("age")`

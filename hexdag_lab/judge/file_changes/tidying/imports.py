@@ -85,7 +85,7 @@ def _only_imports(cell: ParsedCode) -> bool:
 
 
 def _append_line(cell: ParsedCode, line: str) -> ParsedCode:
-    """The cell may still have the user's comments."""
+    """Return the cell with a line appended, below any comments that it still has."""
     end = len(cell.text.rstrip())
     return cell.with_edits([TextEdit(end, end, f"\n{line}" if end else line)])
 
@@ -93,6 +93,7 @@ def _append_line(cell: ParsedCode, line: str) -> ParsedCode:
 def _move_and_remove(
     code: Sequence[ParsedCode], before: Sequence[ParsedCode], added: Collection[str], kept: Collection[str], last: int
 ) -> list[ParsedCode]:
+    """Move the added imports to the user's, and remove the imports that the change has left unused."""
     code = list(code)
     for file, line in sorted(imports_in(code)):
         name = line.split()[-1].partition(".")[0]
@@ -119,7 +120,7 @@ def _is_used(code: Sequence[ParsedCode], file: str, name: str) -> bool:
 
 
 def _is_passed_on(code: Sequence[ParsedCode], module: str, name: str) -> bool:
-    """The user's other code may get a name by way of the module that imports it."""
+    """Whether the user's other code gets a name by way of the module that imports it."""
     stem = PurePosixPath(module).stem
     for node in (node for text in code for node in text.nodes):
         match node:
@@ -134,7 +135,7 @@ def _is_passed_on(code: Sequence[ParsedCode], module: str, name: str) -> bool:
 def _move_import(
     code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line: str, last: int
 ) -> list[ParsedCode]:
-    """If none of the user's imports may change, it stays where the agent has put it."""
+    """Move an import line to the user's own imports. If none of those may change, leave it where it is."""
     rest = [_without(text, line, last, old) for text, old in zip(code, before, strict=True)]
     name = line.split()[-1]
     places = []
@@ -197,12 +198,13 @@ def _is_above(text: ParsedCode, edit: TextEdit, last: int) -> bool:
 
 
 def _without(text: ParsedCode, line: str, last: int, old: ParsedCode | None = None) -> ParsedCode:
-    """With `old`, the blank lines that came with the import go too."""
+    """Return the text without an import line. With `old`, the blank lines that came with it go too."""
     edits = [edit for edit in _removals(text, line, old) if text.allows(edit, is_inert=True)]
     return text.with_edits(edit for edit in edits if _is_above(text, edit, last))
 
 
 def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[TextEdit]:
+    """Yield the edits that remove the import `line`, with the comment and blank lines that belong to it."""
     for node in text.nodes:
         if not isinstance(node, ImportStatement) or line not in single_imports(node).values():
             continue

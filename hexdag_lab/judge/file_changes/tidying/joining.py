@@ -97,6 +97,7 @@ class _BlockWriter:
     # -- names
 
     def _new_names(self, renamed: RenamedVariables) -> Iterator[tuple[FlowVariable, str]]:
+        """Yield each variable that needs another name in the repeated block, with that name."""
         block = self._block
         repeated = [statement for run in block.runs for statement in run.statements]
         of_copy = {variable for statement in repeated for variable in block.set_by(statement)}
@@ -110,7 +111,7 @@ class _BlockWriter:
                 yield variable, self._names.get(variable.name) or self._free_name(variable.name)
 
     def _can_be_reused(self, variable: FlowVariable) -> bool:
-        """If the user calls each model `clf`, so does the copy, unless later code still wants the original."""
+        """Whether the copy may keep a name, as when each model is `clf` and no later code wants the original."""
         block = self._block
         users = [statement for statement in block.statements if variable in block.variables_in(statement.node)]
         if len(users) == 1 and hasattr(users[0].node, "body") and not variable.is_global:  # of a repeated function
@@ -125,6 +126,7 @@ class _BlockWriter:
         return all(statement in inside or statement in block.followers for statement in users)
 
     def _free_name(self, name: str) -> str:
+        """Return an unused name for the new model's counterpart of a variable, such as `model2` for `model1`."""
         taken = {*self._model.words, *self._names.values()}
         short = self._model.renaming.new.abbreviation
         if self._model.renaming.mentions(name):
@@ -156,6 +158,7 @@ class _BlockWriter:
         return self._model.renaming.reword(label, self._model.renaming.mentions(label))
 
     def _copy_of(self, statement: BlockStatement, *, is_first: bool) -> _CopiedStatement:
+        """Return a statement and its comments, reworded for the new model, or raise `CannotJoin`."""
         text = statement.text
         start, end = _lines_span(statement)
         stop = span(text.text, statement.node)[1]
@@ -188,6 +191,7 @@ class _BlockWriter:
         return [TextEdit(start, start, "print("), TextEdit(end, end, ")")]
 
     def _copies_of(self, run: StatementRun) -> list[_CopiedStatement]:
+        """Copy consecutive statements for the new model, and add a heading where they would have none."""
         copies = [self._copy_of(one, is_first=one is run.statements[0]) for one in run.statements]
         first = copies[0]
         label = self._model.renaming.new.label
@@ -246,7 +250,7 @@ class _BlockWriter:
     def _restore_searches(
         self, original: ModelSite, before: Sequence[ParsedCode]
     ) -> Iterator[tuple[ParsedCode, TextEdit]]:
-        """The tuner may have taken away the user's search, or its grid."""
+        """Yield the edits that give the original model back a search or a grid that the tuner has taken away."""
         flow = ModelFlow(before)
         repeated = [statement for run in self._block.runs for statement in run.statements]
         for text, search in searches_in(before):
@@ -270,6 +274,7 @@ class _BlockWriter:
                 yield from ((statement.text, edit) for edit in self._edits_in(statement.text, start, end))
 
     def _of_tables(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
+        """Yield the edits that add an entry for the new model to each table of results."""
         for entry in entries_of(self._model, self._block, self._wording):
             new = self._reword(entry.text, entry.start, entry.end)
             is_labelled = self._has_label(entry.text, entry.start, entry.end)
@@ -287,6 +292,8 @@ class _BlockWriter:
         edits: PlacedEdits,
         code: Sequence[ParsedCode],
     ) -> Iterator[tuple[StatementPlace, StatementPlace]]:
+        """Yield the place of each repeated statement and that of its copy, both in the edited code."""
+
         def new_offset(text: ParsedCode, offset: int) -> int:
             earlier = {edit for owner, edit in edits if owner is text and edit.end <= offset}
             return offset + sum(len(edit.text) - (edit.end - edit.start) for edit in earlier)

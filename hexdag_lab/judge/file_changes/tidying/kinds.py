@@ -174,6 +174,7 @@ class Renaming(NamedTuple):
             yield self._replace_mentions(name, word)
 
     def _replace_mentions(self, name: str, word: str) -> str:
+        """Replace each mention of the old model in an identifier by `word`, in the same style of case."""
         for mention in reversed(self.mentions(name)):
             # `Lasso_Reg` becomes `HGB_Reg`, and `bestLasso` `bestHgb`.
             is_acronym = word in _ACRONYMS and mention.text[0].isupper() and name[mention.end :][:1] in ("", "_")
@@ -204,6 +205,7 @@ class Renaming(NamedTuple):
         return text
 
     def _label_like(self, mention: Mention, text: str) -> str:
+        """Return the new model's label in the style of the mention that it replaces."""
         label = self.new.label
         if "_" in (text[: mention.start][-1:], text[mention.end :][:1]):  # it quotes a variable
             return self._replace_mentions(mention.text, self.new.abbreviation)

@@ -72,6 +72,7 @@ def rename_labels(model: ReplacedModel, columns: Collection[str], entry: str | N
 
 
 def _strings_in(text: ParsedCode) -> Iterator[CodeString]:
+    """Yield the string literals and f-strings, and the names of steps in attributes and keywords."""
     for node in text.nodes:
         parent = text.parents.get(node)
         match node:
@@ -98,7 +99,7 @@ def _is_setting(model: ReplacedModel, string: CodeString) -> bool:
 
 
 def _is_shown(string: CodeString) -> bool:
-    """Only people read it, so it need not match any other string."""
+    """Whether a string is only shown to people, as a title is, so that it need not match any other string."""
     inner: ast.AST = string.node
     for outer in string.text.around(inner):
         match outer:
@@ -137,6 +138,7 @@ def _may_mean_new(model: ReplacedModel, string: CodeString) -> bool:
 
 
 def _reword(model: ReplacedModel, string: CodeString, result: RenamedLabels) -> None:
+    """Add to `result` the edits that rename the model in a string, or list it as kept if that is unsafe."""
     text, node = string.text, string.node
     if any(isinstance(outer, ast.JoinedStr) for outer in text.around(node)) or not _may_mean_new(model, string):
         return
@@ -175,6 +177,7 @@ def _has_path(value: str, model: ReplacedModel) -> bool:
 
 
 def _names_model(model: ReplacedModel, string: CodeString, mention: Mention) -> bool:
+    """Whether a mention in a string means the replaced model, and not, say, "lr" as a learning rate."""
     if mention.is_certain:
         return True
     statement = string.text.statement_of(string.node)
@@ -213,7 +216,7 @@ def _models_named(model: ReplacedModel, string: CodeString) -> ModelSet | None:
 
 
 def _next_to_append(model: ReplacedModel, string: CodeString) -> ModelSet | None:
-    """As in `names.append("RF")` beside `scores.append(score)`."""
+    """Return the models that an appended string is about, as in `names.append("RF")` beside `scores.append(score)`."""
     parent = string.text.parents[string.node]
     if isinstance(parent, ast.Call) and called_name(parent) == "append":
         return model.models_near(string.text, string.text.statement_of(parent), looks_up=True)
@@ -233,7 +236,7 @@ def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int
 
 
 def _has_numbers(model: ReplacedModel, names: ast.expr) -> bool:
-    """Scores that the user has copied by hand are those of the old model."""
+    """Whether the code near `names` has a list of floats, such as the old model's scores, copied by hand."""
     text = next(text for text in model.code if names in text.parents)
     lists = [node.elts for node in text.nodes if isinstance(node, ast.List | ast.Tuple) and node.elts]
     return any(
@@ -242,6 +245,7 @@ def _has_numbers(model: ReplacedModel, names: ast.expr) -> bool:
 
 
 def _new_key(model: ReplacedModel, key: str, taken: Collection[str]) -> str:
+    """Return an unused key for the new model, in the style of the old `key`."""
     renaming = model.renaming
     mentions = renaming.mentions(key)
     is_name = key.isidentifier() and (not key[0].isupper() or "_" in key or key.isupper())
@@ -289,7 +293,7 @@ def _rename_key(
 
 
 def _may_name_saved_file(model: ReplacedModel, uses: list[CodeString]) -> bool:
-    """As in `dump(best, f"{name}.pkl")`. The steps of a pipeline do not come into such a name."""
+    """Whether these strings may become part of a saved file's name, as in `dump(best, f"{name}.pkl")`."""
     if any("Pipeline(" in ast.unparse(use.text.statement_of(use.node)) for use in uses):
         return False
     for text in model.code:

@@ -71,6 +71,8 @@ def _aligned_with(flow: ModelFlow, lists: Collection[ast.AST]) -> set[FlowVariab
 
 
 def _is_aligned(flow: ModelFlow, variable: FlowVariable, lists: Collection[ast.AST], known: set[FlowVariable]) -> bool:
+    """Whether a variable is a list with one item for each compared model, in the models' order."""
+
     def follows_models(items: ast.AST) -> bool:
         match items:
             case ast.Call(ast.Attribute(owner), []) if called_name(items) in _KEEPS_ORDER:

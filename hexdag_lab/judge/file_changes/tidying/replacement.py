@@ -52,7 +52,7 @@ def find_replacement(
 
 
 def _with_plain_label(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[ParsedCode]) -> ModelKind:
-    """A label needs "Hist" only to tell the new model from another gradient boosting in the file."""
+    """Drop "Hist" from a model's label, unless that is needed to tell it from another gradient boosting."""
     classic = kind_of("GradientBoosting")
     assert classic is not None
     if kind != kind_of("HistGradientBoosting") or classic in old:

@@ -53,6 +53,7 @@ def quoted_settings(before: Sequence[ParsedCode], code: Sequence[ParsedCode]) ->
 
 
 def _quotes_of(site: ModelSite, keyword: ast.keyword, old: str, code: Sequence[ParsedCode]) -> Iterator[QuotedSetting]:
+    """Yield the comments and labels that quote an argument's old value, each with its edit if that is safe."""
     name = str(keyword.arg)
     new = str(keyword.value.value) if isinstance(keyword.value, ast.Constant) else ast.unparse(keyword.value)
     words = _WORDS_OF_VECTORIZERS if kind_of(site.class_name) in VECTORIZERS else _WORDS

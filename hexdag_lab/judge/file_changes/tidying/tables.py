@@ -78,7 +78,7 @@ def _chooses(model: ReplacedModel, node: ast.stmt) -> bool:
 def _entries_in(
     model: ReplacedModel, block: ModelBlock, statement: BlockStatement, node: ast.AST
 ) -> Iterator[TableEntry]:
-    """`node` has both the original model and others."""
+    """Yield the original model's entries in a node that also has other models, or raise `CannotJoin`."""
     text = statement.text
     if isinstance(node, ast.Call) and ENSEMBLE.search(called_name(node)):
         raise CannotJoin
@@ -99,7 +99,7 @@ def _entries_in(
 
 
 def _is_branch_of_original(block: ModelBlock, node: ast.If) -> bool:
-    """As in `elif lowest == mae_lasso:`."""
+    """Whether an `if` is the branch for the original model alone, as in `elif lowest == mae_lasso:`."""
     match node.test:
         case ast.Compare(ops=[ast.Eq()]) if block.is_own(node.test):
             return not any(map(block.has_rival, (node.test, *node.body))) and not any(map(block.is_own, node.orelse))
@@ -107,6 +107,7 @@ def _is_branch_of_original(block: ModelBlock, node: ast.If) -> bool:
 
 
 def _entry(text: ParsedCode, container: ast.AST, item: ast.expr) -> TableEntry:
+    """Return an item as an entry of its container, with its key or label. Raise `CannotJoin` if none can be added."""
     first = item
     match container, text.parents.get(container):
         case ast.Tuple(), ast.Return() | ast.BinOp() | ast.Assign([ast.Tuple()]):  # something counts on its length
@@ -146,6 +147,7 @@ def _lists_of_names(
 
 
 def _check_room(model: ReplacedModel, entries: list[TableEntry]) -> None:
+    """Raise `CannotJoin` if a further entry would break the code, as with a fixed grid of plots."""
     longer = {entry.container for entry in entries}
     for entry in entries:
         table = entry.text.parents.get(entry.container)

@@ -162,6 +162,7 @@ def _rename(
     *,
     is_allowed: bool,
 ) -> _RenamedCode:
+    """Rename what is called after the old model, keep that model in a comparison, and list what stays stale."""
     columns = [column.name for column in plan.columns]
     compared = compared_in(model.flow, model.new) if is_allowed else None
     old_list = compared_in(ModelFlow(before, model.flow.classes.kinds), original) if compared else None
@@ -219,6 +220,8 @@ def _findings(
     before: Sequence[ParsedCode],
     old_class: str,
 ) -> Iterator[Finding]:
+    """Yield warnings about pointless searches, and about text that still describes the old model."""
+
     def place_of(spot: stale.StaleSpot) -> Place:
         return _place_before(plan, spot.key, spot.line, code, before)
 

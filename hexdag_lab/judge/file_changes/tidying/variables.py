@@ -55,12 +55,12 @@ def misnamed_variables(model: ReplacedModel) -> Iterator[FlowVariable]:
 
 
 def _is_member(variable: FlowVariable) -> bool:
-    """In `for tree in model.estimators_`, it is a tree."""
+    """Whether a variable is one member of an ensemble, as in `for tree in model.estimators_`."""
     return any(isinstance(node, ast.Attribute) and node.attr == "estimators_" for node in variable.values)
 
 
 def _is_validation(model: ReplacedModel, variable: FlowVariable) -> bool:
-    """`cv` is a `CountVectorizer` only if it is assigned one."""
+    """Whether a variable `cv` means cross-validation, and is not assigned the new `CountVectorizer`."""
     return variable.name.lower() == "cv" and not any(model.new.call in ast.walk(value) for value in variable.values)
 
 
@@ -70,7 +70,7 @@ def _has_two_models(model: ReplacedModel, variable: FlowVariable) -> bool:
 
 
 def _is_shared(model: ReplacedModel, variable: FlowVariable) -> bool:
-    """Another file may use it, or pass it by name."""
+    """Whether another file may use a variable, or pass it by name, so that it must keep its name."""
     is_parameter = any(isinstance(node, ast.arg) for _, node in variable.uses)
     if (variable.is_global or is_parameter) and variable.name in model.whole.shared_names:
         return True

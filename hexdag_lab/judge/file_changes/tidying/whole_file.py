@@ -72,7 +72,7 @@ def _shared_words(path: Path, cells: Mapping[int, str], modules: Mapping[str, st
 
 
 def _below_improve_call(path: Path, cells: Mapping[int, str]) -> list[str]:
-    """The code below the call of `hx.improve` has not run, so no check would cover an edit of it."""
+    """Return the code below the call of `hx.improve`. It has not run, so no check would cover an edit of it."""
     saved = _code_of(path)
     if is_notebook(path.name):
         return [text for number, text in saved.items() if number > max(cells) and text not in cells.values()]

@@ -61,7 +61,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _are_labels_known(evaluation: SeenEvaluation) -> bool:
-    """A formula or a custom function may have them on either side. Only the split or the model tells which."""
+    """Whether it is known which argument has the labels. In a formula or a custom metric, it may be either."""
     call, use = evaluation.score.call, evaluation.use
     has_order = call.own is None and (call.source != "formula" or needs_probabilities(call))
     if has_order or evaluation.candidate is not None or evaluation.score.validation is not None:
@@ -73,7 +73,7 @@ def _are_labels_known(evaluation: SeenEvaluation) -> bool:
 
 
 def _is_spoiled_by_swap(evaluation: SeenEvaluation, scoring: Scoring) -> bool:
-    """Most metrics mean nothing for constant labels, which a guess would then be."""
+    """Whether labels and predictions are swapped in a metric that minds. A guess would then be constant labels."""
     if evaluation.position == 0 or scoring.call.own is not None:
         return False
     user_score = scoring.value_of(scoring.predictions)
@@ -82,7 +82,7 @@ def _is_spoiled_by_swap(evaluation: SeenEvaluation, scoring: Scoring) -> bool:
 
 
 def _has_unseen_weights(measured: MeasuredScore, scoring: Scoring) -> bool:
-    """A guess would be scored without them."""
+    """Whether the score depends on sample weights that we lack, so that a guess would be scored without them."""
     if not scoring.call.has_weights or fold_values(measured.evaluation) is not None:
         return False
     unweighted = scoring.value_of(scoring.predictions)
@@ -113,7 +113,7 @@ def score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None:
 
 
 def _training_labels(evaluation: SeenEvaluation) -> Array:
-    """The mean of the test labels is more than a guess, as with a trend. But the fit may have been in other units."""
+    """Return the labels to guess from: those of the training rows if known in the score's units, else the test's."""
     if evaluation.candidate is not None:
         splitter = evaluation.candidate.splitter
         if are_equal(splitter.labels[splitter.holdout.scored], evaluation.labels):
@@ -128,6 +128,7 @@ def _training_labels(evaluation: SeenEvaluation) -> Array:
 
 
 def _guess(scoring: Scoring, known: Array, rows: int) -> Array:
+    """Return a constant prediction for `rows` rows: the mean, the class shares or the commonest class."""
     if not scoring.has_classes:
         guess = known.astype(float).mean(axis=0)
     elif _takes_shares(scoring):
@@ -143,6 +144,7 @@ def _guess(scoring: Scoring, known: Array, rows: int) -> Array:
 
 
 def _may_be_chance(measured: MeasuredScore, scoring: Scoring, lead: float) -> bool:
+    """Whether the model's lead over a constant guess is within the noise."""
     uncertainty = measured.uncertainty
     if uncertainty is None or lead > uncertainty.high - uncertainty.low:
         return False

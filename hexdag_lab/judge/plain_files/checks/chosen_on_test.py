@@ -56,7 +56,7 @@ def _is_of_training_rows(evaluation: SeenEvaluation) -> bool:
 
 
 def _have_same_rows(one: SeenEvaluation, other: SeenEvaluation) -> bool:
-    """The user may pick by the logarithm of the labels, and report in the original units."""
+    """Whether two scores have the same labels, also in other units, such as their logarithm."""
     return are_same(one.labels, other.labels) or are_alike(one.labels, other.labels)
 
 
@@ -129,6 +129,7 @@ def _has_best_settings(estimator: Any, search: SeenFit) -> bool:
 
 
 def _check_loops(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]:
+    """Yield a warning for each loop that picks its best turn by the test score."""
     named = set()
     for turns in _find_loops(checked):
         last = turns[-1].score
@@ -141,6 +142,7 @@ def _check_loops(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]
 
 
 def _judge_loop(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvaluation]) -> Finding | None:
+    """Return a warning if a loop picks the best of many settings or splits by the test score."""
     on_test = [turn for turn in turns if _have_same_rows(turn, main)]
     if len(on_test) < MIN_SETTINGS:
         return _judge_splits(main, turns) if on_test else None
@@ -269,7 +271,7 @@ def _is_pick(call: ast.Call) -> bool:
 
 
 def _keeps_best(node: ast.AST) -> bool:
-    """`if score > best: best = score`, or `max(settings, key=score)`."""
+    """Whether a node picks the best score, as `if score > best: best = score` and `max(grid, key=score)` do."""
     match node:
         case ast.If(test=ast.Compare(ops=[ast.Gt() | ast.GtE() | ast.Lt() | ast.LtE()]) as test, body=body):
             compared = read_by([ast.Expr(test)])
@@ -298,7 +300,7 @@ def _best_split(turns: list[SeenEvaluation]) -> Finding:
 
 
 def _check_curve(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]:
-    """A threshold from `roc_curve` or `precision_recall_curve` is itself the probability of one of the test rows."""
+    """Yield a warning if the threshold comes from a curve of the test rows: it is then one of their probabilities."""
     numbers = [value for value in checked.run.variables.values() if isinstance(value, float | np.floating)]
     outputs = ModelOutputs(checked.trace.flow)
     for evaluation in checked.evaluations:
@@ -325,7 +327,7 @@ def _check_curve(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]
 
 
 def _is_drawn(checked: CheckedRun, evaluation: SeenEvaluation) -> bool:
-    """A quantile of the test probabilities is one of them too, but needs no labels."""
+    """Whether the code has computed a ROC or precision-recall curve. A mere quantile would need no labels."""
     earlier = checked.run.statements[: evaluation.score.moment.statement + 1]
     calls = (node for statement in earlier for node in ast.walk(statement.node) if isinstance(node, ast.Call))
     return any(ast.unparse(call.func).endswith(("roc_curve", "precision_recall_curve")) for call in calls)
@@ -387,7 +389,7 @@ def _validating_callbacks(fit: SeenFit) -> list[Any]:
 
 
 def _loads_best_epoch(fit: SeenFit, loads: list[int], main: SeenEvaluation) -> bool:
-    """`ModelCheckpoint` leaves the model at its last epoch, so it picks one only if its file is loaded again."""
+    """Whether the best epoch is saved, as by `ModelCheckpoint`, and is loaded again before the score."""
     saves_best = any(getattr(callback, "save_best_only", False) for callback in _validating_callbacks(fit))
     scored = main.score.moment.clock if main.use is None else main.use.clock
     return saves_best and any(fit.clock < clock < scored for clock in loads)
@@ -403,7 +405,7 @@ def _stops_early(fit: SeenFit) -> bool:
 
 
 def _has_best_round(model: Any) -> bool:
-    """XGBoost has that attribute only after early stopping. Without it, LightGBM has 0 or -1."""
+    """Whether boosting has stopped early. Otherwise XGBoost lacks the attribute, and LightGBM has 0 or -1."""
     with suppress(Exception):  # a property of a model that has not stopped
         best = model.best_iteration_ if hasattr(model, "best_iteration_") else model.best_iteration
         return bool(best > 0)

@@ -42,6 +42,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _judge(measured: MeasuredScore) -> Finding:
+    """Return a finding that says how large a gain the scored rows could show, and warns if they are too few."""
     count = count_rows(measured.evaluation)
     rows = f"{count:,} scored rows"
     if measured.is_perfect:
@@ -70,7 +71,7 @@ def _too_few(text: str) -> Finding:
 
 
 def _is_near_to_perfect(measured: MeasuredScore) -> bool:
-    """A few large errors can also make the interval reach the perfect score."""
+    """Whether the score is close to perfect compared with a guess, and does not just have a wide interval."""
     if measured.scoring is None or measured.perfect is None:
         return False
     guessed = score_guesses(measured.evaluation, measured.scoring)
@@ -80,6 +81,7 @@ def _is_near_to_perfect(measured: MeasuredScore) -> bool:
 
 
 def _without_interval(measured: MeasuredScore, count: int) -> Finding:
+    """Judge a score that has no interval by its number of rows, and by that of its rarer class."""
     if count <= FEW_ROWS:
         return _too_few(f"On {count:,} scored rows, only a large gain could show")
     if measured.scoring is not None and measured.scoring.has_classes:

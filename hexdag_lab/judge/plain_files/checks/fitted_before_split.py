@@ -58,7 +58,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | Suspicion]:
 
 
 def _only_names_categories(transformer: Any) -> bool:
-    """To know which categories exist tells nothing about the test rows."""
+    """Whether a transformer learns only which categories exist, which tells nothing about the test rows."""
     members = [member for _, member, _ in getattr(transformer, "transformers", ()) if not isinstance(member, str)]
     if members:
         return all(map(_only_names_categories, members))

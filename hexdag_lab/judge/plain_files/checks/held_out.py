@@ -63,7 +63,7 @@ def _not_followed(rows: RunRows) -> Finding:
 
 
 def _are_main_rows_unknown(checked: CheckedRun, rows: RunRows) -> bool:
-    """That another score is of test rows says nothing about the main one."""
+    """Whether the rows of the main score are unknown. That another score is of test rows says nothing about it."""
     return any(evaluation is checked.main and evaluation.candidate is None for evaluation in rows.unknown)
 
 
@@ -112,7 +112,7 @@ def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
 
 
 def _has_counterpart(checked: CheckedRun, seen: SeenEvaluation) -> bool:
-    """A reader takes the last score for the result, unless the code says that it is of the training rows."""
+    """Whether a score of training rows has a test score beside it, and cannot be mistaken for the result."""
     moment = seen.score.moment
     others = [other for other in checked.evaluations if _is_counterpart(other, seen)]
     if any(other.fit is seen.fit or other.score.moment.clock > moment.clock for other in others):
@@ -193,6 +193,7 @@ def _fitted_values(checked: CheckedRun, rows: RunRows) -> SeenFit | None:
 
 
 def _only_training_rows(checked: CheckedRun, sides: Sides) -> Finding:
+    """Return the finding for a file whose score includes rows that the model was fitted on."""
     if sides.train.division is None and len(sides.test) < len(sides.train):
         return _fitted_on_test(checked, sides)
     if sides.train.division is None:

@@ -88,6 +88,7 @@ class _FeatureSearch:
                 yield self._finding(twin, name)
 
     def _twins(self, all_labels: Array, name: str) -> Iterator[_Twin]:
+        """Yield the sets of features that may be the label in another form, one way of finding them after another."""
         columns = self.columns
         labels = all_labels[columns.rows]
         keys = [key for key, values in columns.values.items() if label_forms.is_one_to_one(values, labels)]
@@ -120,7 +121,7 @@ class _FeatureSearch:
         return label_forms.is_same_measure(self.columns.values[key], labels)
 
     def _holds_everywhere(self, key: Any, labels: Array) -> bool:
-        """A very strong predictor may have no exception in the sample."""
+        """Whether a feature matches the label beyond the sample too, unlike a very strong predictor."""
         train, test = self._sides.train, self._sides.test
         if len(labels) > len(self.columns.rows):
             values = frame_of(train.features).get(key)
@@ -169,14 +170,14 @@ class _FeatureSearch:
         return any(windows.has_own_label(frame, name, label, groupings) for frame, label in frames)
 
     def _sum(self, labels: Array, name: str) -> _Twin:
-        """If the sum is in the data, it may be a law, or a table that was made for practice."""
+        """Find features that add up to the label. If the code has not made that sum, it may be a law of the data."""
         keys = label_forms.terms_of(self.columns.unscaled_values(), labels)
         if keys and {self.columns.describe(key) for key in keys} <= self._columns_behind_label(name):
             return _Twin(keys, _COMPUTED)
         return _Twin(keys, "{label} follows exactly from {features}. " + _QUESTION, is_proven=False)
 
     def _formula(self, label: str) -> _Twin:
-        """The code makes the label of nothing but features, as a class of the body mass index."""
+        """Find the features from which alone the code computes the label, such as a class of the body mass index."""
         assignments = self._origins.of_column(label)
         operands: set[str] = set()
         if len(assignments) == 1:
@@ -186,7 +187,7 @@ class _FeatureSearch:
         return _Twin(keys if is_complete else [], f"{_COMPUTED}. {_QUESTION}", is_proven=False)
 
     def _ranges(self, labels: Array) -> Iterator[_Twin]:
-        """The data has the classes, and a measure that they were cut from, or the row number of a sorted table."""
+        """Yield each feature whose ranges are the classes: a measure that they were cut from, or a row number."""
         test = self._sides.test
         held_out = frame_of(test.features, spread_rows(len(test), MAX_SAMPLE_ROWS))
         if test.labels.ndim > 1 or codes_of(labels).max() >= label_forms.MAX_CLASSES:
@@ -199,7 +200,7 @@ class _FeatureSearch:
                 yield _Twin([key], "Each class of {label} is one range of {features}. " + _QUESTION, is_proven=False)
 
     def _is_label_of_row(self, name: str) -> bool:
-        """Tomorrow's price may be named like today's, from which features are rightly made."""
+        """Whether the column `name` is each row's own label, and not today's price where tomorrow's is predicted."""
         for assignment in self._origins.of_column(name):
             value = assignment.value
             if name in self._origins.columns_behind(value) and not self._origins.reads_own_row(value, name):
@@ -215,7 +216,7 @@ class _FeatureSearch:
         return self._origins.is_shifted(features.value) and not self._origins.is_shifted(labels.value)
 
     def _rule(self, labels: Array, name: str) -> _Twin:
-        """The code has cut the classes out of features."""
+        """Find the features out of which the code has cut the classes."""
         behind = self._columns_behind_label(name)
         parents = {key: self.columns.values[key] for key, column in self.columns.names.items() if column in behind}
         keys = list(parents) if label_forms.is_rule_of(parents, labels) else []
@@ -236,6 +237,7 @@ class _FeatureSearch:
         return {column for assignment in assignments for column in self._origins.columns_behind(assignment.value)}
 
     def _finding(self, twin: _Twin, name: str) -> Finding:
+        """Return the finding for features that give the label away, with the score without them."""
         features = [self.columns.describe(key) for key in twin.keys]
         label = f"the label `{safe_line(name)}`" if name else "the label"
         quoted = listed([f"`{safe_line(feature)}`" for feature in features], most=MAX_NAMED)

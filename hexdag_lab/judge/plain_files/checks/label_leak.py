@@ -64,6 +64,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _fitted_steps(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
+    """Yield a finding for each transformer that is fitted with the test labels and feeds the model."""
     fits = [fit for fit in checked.trace.flow.fits if fit.clock < sides.clock and fit.estimator is not sides.estimator]
     steps = {fit.site: fit for fit in fits if hasattr(fit.estimator, "transform") and has_rows(fit.features)}
     for fit in steps.values():
@@ -204,6 +205,7 @@ def _fit_transform(step: Any, rows: Any, labels: Any) -> Any:
 
 
 def _group_means(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
+    """Yield a finding for each feature that is a mean of the label by group, including the test rows."""
     train, test = sides.train, sides.test
     if train.labels.ndim > 1 or test.labels.ndim > 1 or hasattr(train.features, "tocsr"):
         return
@@ -233,7 +235,7 @@ def _averages_test_labels(values: Array, labels: Array, is_test: Array) -> bool:
 
 
 def _averages_whole_table(name: str, sides: Sides) -> bool:
-    """The file may average prices and then fit their logarithm, or split only a part of the table."""
+    """Whether a column averages the labels of a whole table, also if they are transformed or filtered later."""
     if name not in sides.test.columns or not _may_be_average(numbers_of(sides.test.columns[name]), sides.test.labels):
         return False  # to find the rows in each of the tables takes long
     wholes = (pair for pair in sides.test.wholes(name) if len(pair[0]) > len(sides.train))
@@ -241,7 +243,7 @@ def _averages_whole_table(name: str, sides: Sides) -> bool:
 
 
 def _may_be_average(values: Array, labels: Array) -> bool:
-    """Averages of the labels rise with them."""
+    """Whether the values rise with the labels, as averages of the labels would."""
     ranks = pd.DataFrame({"values": values, "labels": numbers_of(labels)}).rank()
     return bool(ranks["values"].corr(ranks["labels"]) > 0)
 

@@ -59,6 +59,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
 
 
 def _find_mistakes(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenEvaluation) -> list[ArgumentMistake]:
+    """Return the mistakes in the arguments of one metric call or cross-validation."""
     if evaluation.score.validation is not None:
         mistakes = [_find_scorer_of_classes(evaluation) or find_stale_validation(checked, evaluation)]
     else:
@@ -79,6 +80,7 @@ def _find_mistakes(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenE
 
 
 def _report(checked: CheckedRun, evaluation: SeenEvaluation, mistake: ArgumentMistake) -> Finding | FixHint:
+    """Convert a mistake in a metric's arguments into a finding, with a hint for its fix if there is one."""
     site = evaluation.score.moment.site
     report = failed if mistake.is_proven else caution
     finding = report(CHECK, mistake.text, mistake.advice).at(checked.locate(site)).about(*mistake.columns)
@@ -95,7 +97,7 @@ def _differ(one: float, other: float) -> bool:
 
 
 def _is_swapped(outputs: ModelOutputs, evaluation: SeenEvaluation) -> bool:
-    """Two models may be compared with each other, and a custom function may take its arguments in any order."""
+    """Whether a metric gets the predictions first. A custom one may, and a comparison of two models is no swap."""
     score = evaluation.score
     first, second = score.call.arguments
     if score.call.own is not None or outputs.source_of(second, score.moment.clock) is not None:
@@ -111,6 +113,7 @@ def _is_swapped(outputs: ModelOutputs, evaluation: SeenEvaluation) -> bool:
 
 
 def _find_swap(outputs: ModelOutputs, evaluation: SeenEvaluation) -> ArgumentMistake | None:
+    """Return a mistake if labels and predictions are swapped, and that changes the result."""
     call = evaluation.score.call
     if not _is_swapped(outputs, evaluation):
         return None
@@ -130,6 +133,7 @@ def _find_swap(outputs: ModelOutputs, evaluation: SeenEvaluation) -> ArgumentMis
 
 
 def _find_classes(outputs: ModelOutputs, evaluation: SeenEvaluation) -> ArgumentMistake | None:
+    """Return a mistake if a metric that needs probabilities gets predicted classes."""
     call = evaluation.score.call
     if not needs_probabilities(call):
         return None
@@ -186,7 +190,7 @@ def _method_of_probabilities(estimator: Any) -> str:
 
 
 def _find_scorer_of_classes(evaluation: SeenEvaluation) -> ArgumentMistake | None:
-    """`make_scorer(roc_auc_score)` calls `predict`, unlike `scoring="roc_auc"`."""
+    """Return a mistake for a scorer such as `make_scorer(roc_auc_score)`, which gets classes from `predict`."""
     call = evaluation.score.call
     repeat = evaluation.score.repeat
     if repeat is None or not needs_probabilities(call) or not _method_of_probabilities(repeat.validation.estimator):

@@ -124,7 +124,7 @@ def _are_recoded(checked: CheckedRun, sides: Sides) -> bool:
 
 
 def _is_worth_measuring(sides: Sides, copied: list[Finding]) -> bool:
-    """Once copies are known, only a model that is fitted already may still show that they matter."""
+    """Whether to look for duplicates here. Once some are known, only a fitted model can show that they matter."""
     return not copied or (sides.fit is not None and all(finding.state != "failed" for finding in copied))
 
 
@@ -140,6 +140,7 @@ def _above_study(checked: CheckedRun, candidate: ScoreCandidate | None) -> Resam
 def _report_resampled_score(
     checked: CheckedRun, sides: Sides, drawn: Resampling, split: RunMoment, copies: Copies | None
 ) -> Finding | FixHint:
+    """Return the finding for rows that are resampled above the split, with a fix where one can be written."""
     is_copy = RowComparison(sides).is_equal if copies is None else copies.is_copy
     # Interpolated rows are no copies, so leaving copies out would not make that score true.
     honest_value = _score_without(sides, is_copy) if is_copy.mean() > MIN_DRAWN_SHARE else None
@@ -164,6 +165,7 @@ def _report_resampling(checked: CheckedRun, drawn: Resampling) -> Finding:
 
 
 def _report_copies(sides: Sides, copies: Copies) -> Finding:
+    """Return the finding for test rows that have duplicates among the training rows."""
     rows = f"{copies.count_rows:,} of the {len(sides.test):,} test rows"
     honest_value = _score_without(sides, copies.is_copy)
     if copies.are_made:
@@ -211,6 +213,7 @@ def _scored_arrays(sides: Sides) -> tuple[Array, Array] | None:
 
 
 def _changes_score(sides: Sides, is_copy: Array) -> bool:
+    """Whether leaving out the duplicated test rows worsens the score by more than chance would."""
     others = np.flatnonzero(~is_copy)
     if len(others) < MIN_RESCORED_ROWS:
         return True

@@ -81,6 +81,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
 
 
 def _refits(flow: TransformerFlow, evaluation: SeenEvaluation) -> Iterator[Refit]:
+    """Yield each transformer that is fitted again on the test rows, with its fits on the training rows."""
     use, model = evaluation.use, evaluation.fit
     assert use is not None
     assert model is not None
@@ -131,6 +132,7 @@ def _pairs(call: Transform) -> Iterator[tuple[str, str]]:
 
 
 def _failure(checked: CheckedRun, flow: TransformerFlow, refits: list[Refit]) -> Finding | FixHint:
+    """Return the finding for a transformer refitted on the test rows, with a fix if the first fit is in reach."""
     refit = refits[0]
     name = type(refit.fit.estimator).__name__
     text = (

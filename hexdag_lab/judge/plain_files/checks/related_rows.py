@@ -56,6 +56,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
 
 
 def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
+    """Yield a warning if each group has one row, or if the file has a stricter splitter than this score uses."""
     if checked.chosen is None:
         return
     splitter = checked.chosen.splitter
@@ -95,6 +96,7 @@ def _is_sorted_by_class(sides: Sides) -> bool:
 
 
 def _sorted_rows(checked: CheckedRun, sides: Sides) -> Finding:
+    """Return the warning for a split that does not shuffle rows which are sorted by class."""
     text = (
         "The rows are sorted by class and are not shuffled, so the test rows have another mix of classes than the "
         "training rows. Does their order mean anything?"
@@ -110,6 +112,7 @@ def _sorted_rows(checked: CheckedRun, sides: Sides) -> Finding:
 
 
 def _telling_ids(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
+    """Yield a warning if a column of ids predicts the label and has the same values on both sides of the split."""
     train, test = sides.train, sides.test
     if checked.chosen is not None and checked.chosen.splitter.cv_strategy.qualifier:
         return
@@ -140,6 +143,7 @@ def _whole_groups(ids: Array, hashes: Array) -> RowNumbers:
 
 
 def _tells(values: pd.Series, targets: Array) -> bool:
+    """Whether a column looks like ids, and the mean label of each id explains the labels."""
     is_named = bool(ID_NAME.search(str(values.name)))
     count = len(pd.unique(hash_values(values)))
     if count < (MIN_IDS if is_named else MAX_CATEGORIES) or count > 0.75 * len(values):
@@ -157,6 +161,7 @@ def _tells(values: pd.Series, targets: Array) -> bool:
 
 
 def _shuffled_series(sides: Sides) -> Iterator[Finding]:
+    """Yield a warning if the rows are a time series, and the test rows lie between training rows."""
     train = sides.train
     if train.labels.ndim > 1 or train.labels.dtype.kind not in "iuf" or len(train) < MIN_SERIES_ROWS:
         return

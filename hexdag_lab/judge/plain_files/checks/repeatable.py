@@ -51,7 +51,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint | Suspicion]:
 
 
 def _is_surely_seeded(main: SeenEvaluation) -> bool:
-    """We see neither the generators of TensorFlow, nor those of the workers of a cross-validation."""
+    """Whether we would see any unseeded draw of the model. Those of TensorFlow and of workers are not seen."""
     if main.score.model is None or not hasattr(main.score.model.state.model.estimator, "get_params"):
         return False
     return main.score.validation is None or not _parts_that_need_a_seed(main)
@@ -111,7 +111,7 @@ def _warn_of_splits(checked: CheckedRun, splits: list[Division], leading: set[in
 
 
 def _calls_that_make(checked: CheckedRun, split: Division, leading: set[int]) -> list[CallSite]:
-    """A splitter takes its seed where it is made, which may be far from where it splits."""
+    """Return the calls at which a split needs its seed. A splitter takes it where it is made, not where it splits."""
     site = split.moment.site
     if split.kind == "call":
         return [site]
@@ -165,7 +165,7 @@ def _parts_that_need_a_seed(evaluation: SeenEvaluation) -> list[Any]:
 
 
 def _may_use_its_seed(part: Any) -> bool:
-    """These models of scikit-learn say which settings use it. Some draw a number even without those."""
+    """Whether an estimator's settings let its seed matter. Some of scikit-learn's draw a number and ignore it."""
     package = type(part).__module__
     if package.startswith("sklearn.svm") and hasattr(part, "probability"):
         return part.probability is True
@@ -175,7 +175,7 @@ def _may_use_its_seed(part: Any) -> bool:
 
 
 def _suspect_model(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Suspicion]:
-    """Only a fit that has drawn random numbers is a suspect. LightGBM and XGBoost have a fixed seed of their own."""
+    """Yield a suspicion if the model's fit has drawn unseeded numbers. LightGBM and XGBoost have a fixed seed."""
     facts = checked.run.facts
     parts = _parts_that_need_a_seed(main)
     if not parts or not facts[_fit_statement(checked, main)].draws_unseeded:
@@ -251,7 +251,7 @@ def _is_random_sampler(value: Any) -> bool:
 
 
 def _takes_random_state(call: ast.Call) -> bool:
-    """`random.sample(rows, 5)` takes none, and neither does a frame's `resample("D")`."""
+    """Whether a call samples rows and takes `random_state`, unlike `random.sample(rows, 5)` or `df.resample("D")`."""
     if isinstance(call.func, ast.Name):
         return call.func.id == "resample"
     return ast.unparse(call.func).endswith(".sample") and len(call.args) < 2

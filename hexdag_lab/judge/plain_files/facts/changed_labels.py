@@ -75,7 +75,7 @@ def _find_replaced_labels(checked: CheckedRun, sides: Sides, read: Array, name: 
 
 
 def _find_balanced_classes(checked: CheckedRun, sides: Sides, read: pd.Series, name: str) -> Iterator[Finding]:
-    """The file has drawn as many rows of the common class as there are of the rare one."""
+    """Yield a warning if the code balances the classes above the split, by drawing fewer of the common one."""
     division = sides.test.division
     if division is None or not sides.is_split or read.nunique() < 2:
         return

@@ -166,7 +166,7 @@ def leads_to(checked: CheckedRun, earlier: int, later: int) -> bool:
 
 
 def _has_same_model_and_rows(one: SeenEvaluation, other: SeenEvaluation) -> bool:
-    """A network has one fit for all of its epochs, so a test after an earlier epoch is that of another model."""
+    """Whether two scores have the same fit and labels. A network after an earlier epoch counts as another model."""
     is_earlier_epoch = one.fit is not None and one.fit.method == "backward" and one.use is not other.use
     return one.fit is other.fit and not is_earlier_epoch and are_equal(one.labels, other.labels)
 

@@ -38,6 +38,7 @@ class ConditionReader:
         return set() if node is None else self._of_filter(node, MAX_STEPS)
 
     def _of_filter(self, node: ast.AST, steps: int) -> set[str]:
+        """Return the names that a filter's condition reads, following variables back at most `steps` times."""
         match node:
             case ast.Subscript(slice=ast.Tuple(elts=[rows, *_])) | ast.Subscript(slice=rows):
                 return self._of_mask(rows, steps)
@@ -58,7 +59,7 @@ class ConditionReader:
         return set(re.findall(r"\w+", text)) | set(re.findall("`(.+?)`", text))
 
     def _of_mask(self, node: ast.AST, steps: int) -> set[str]:
-        """A function of the user counts only if it gives the mask itself. Another may just pass the labels on."""
+        """Return the names that decide a mask. A user's function counts only if it returns the mask itself."""
         match node:
             case ast.UnaryOp(operand=operand):
                 return self._of_mask(operand, steps)
@@ -72,6 +73,7 @@ class ConditionReader:
         return {name for node in nodes for name in self._of_value(node, steps)}
 
     def _of_value(self, node: ast.AST, steps: int) -> set[str]:
+        """Return the names of the variables and columns from which a value in a condition is computed."""
         match node:
             case ast.Name(id=name):
                 return self._follow(node, name, steps, is_column=False)

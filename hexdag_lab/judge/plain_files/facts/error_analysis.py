@@ -74,6 +74,7 @@ def _predict_fold(main: SeenEvaluation) -> _Predicted | None:
 
 
 def _fit_and_predict(main: SeenEvaluation, splitter: Splitter) -> _Predicted | None:
+    """Fit a copy of the model on a fold of the training rows, and predict that fold. None if that is not possible."""
     from sklearn.base import clone, is_classifier
 
     fold = splitter.folds(1)[0]
@@ -139,6 +140,7 @@ def _are_shares(predictions: Array) -> bool:
 
 
 def _analyse(main: SeenEvaluation, predicted: _Predicted) -> ModelErrors | None:
+    """Summarise the errors: a confusion matrix or residuals, and the groups of rows with the largest errors."""
     labels = predicted.labels
     predictions = predicted.predictions
     if labels.shape != predictions.shape:

@@ -76,6 +76,7 @@ def _repeats(one: _Candidate, other: _Candidate) -> bool:
 
 
 def _conditions(column: pd.Series) -> Iterator[tuple[str, Array]]:
+    """Yield conditions on a column, such as "is missing" or "is above 5", each with the mask of its rows."""
     is_missing = column.isna().to_numpy()
     yield "is missing", is_missing
     if column.dtype.kind in "mMc":
@@ -90,6 +91,7 @@ def _conditions(column: pd.Series) -> Iterator[tuple[str, Array]]:
 
 
 def _ranges(values: Array) -> Iterator[tuple[str, Array]]:
+    """Yield ranges between the quantiles of the values, each as a phrase and the mask of its rows."""
     quantiles = np.quantile(values[np.isfinite(values)], QUANTILES, method="nearest")
     # Each limit is the number that the user reads, so that a hand-written filter gives the same rows.
     names = {float(name.replace(",", "")): name for name in map(spell_amount, quantiles)}

@@ -125,7 +125,7 @@ def _has_scored_rows(checked: CheckedRun, main: SeenEvaluation, seen: _Filter) -
 
 
 def _is_training_side(split: Division, seen: _Filter) -> bool:
-    """If both sides are as long, only their values tell."""
+    """Whether a filter gets the training side of a split. If both sides are as long, their values tell."""
     train, test = split.pairs[0]
     if len(train) != length(seen.before):
         return False
@@ -158,6 +158,7 @@ def _find_labels(checked: CheckedRun, main: SeenEvaluation, seen: _Filter) -> pd
 
 
 def _count_dropped_by_label(checked: CheckedRun, origins: Origins, seen: _Filter, labels: pd.Series) -> int:
+    """Count the rows that a filter drops because of their label, apart from missing labels and whole classes."""
     are_amounts = labels.dtype.kind in "iuf" and labels.nunique() > max(MAX_CLASSES, len(labels) / MIN_ROWS_PER_CLASS)
     is_true = _are_true_amounts(labels, seen.is_kept) if are_amounts else _are_kept_classes(labels, seen.is_kept)
     count = int((is_true & ~seen.is_kept).sum())
@@ -185,7 +186,7 @@ def _are_limits(columns: dict[Any, Array], is_kept: Array) -> bool:
 
 
 def _are_kept_classes(labels: pd.Series, is_kept: Array) -> Array:
-    """To drop a whole class is to ask another question."""
+    """Return a mask of the rows whose class survives the filter. Dropping a whole class is no mistake."""
     return np.asarray(labels.isin(labels[is_kept].dropna()))
 
 

@@ -79,6 +79,7 @@ def _as_flag(values: Array) -> Array | None:
 
 
 def _disjoint_runs(flags: dict[Any, Array | None]) -> Iterator[list[Any]]:
+    """Yield each run of adjacent flag columns in which no row has two flags, as in a one-hot encoding."""
     names = list(flags)
     for start in range(len(names)):
         taken: Any = False

@@ -39,7 +39,7 @@ class MeasuredScore(NamedTuple):
         return abs(self.perfect - self.value) <= NEGLIGIBLE * self._scale()
 
     def _scale(self) -> float:
-        """An error of 1e-10 is not perfect if the labels are as small."""
+        """The size against which a score counts as perfect. An error of 1e-10 is not if the labels are as small."""
         labels = self.evaluation.labels
         if self.perfect or labels.dtype.kind != "f":
             return 1.0
@@ -70,7 +70,7 @@ def _measure(main: SeenEvaluation) -> MeasuredScore:
 
 
 def _perfect_value(scoring: Scoring, value: float) -> float | None:
-    """If the score beats that of the labels themselves, the metric wants another kind of predictions."""
+    """Return the score of the labels themselves, or None if `value` beats it, as for other kinds of predictions."""
     perfect = scoring.perfect_value()
     if perfect is None or (scoring.gain(perfect, value) > 0 and not are_close(value, perfect)):
         return None
@@ -103,6 +103,7 @@ def main_score(checked: CheckedRun) -> MainScore | None:
 
 
 def _name_label(checked: CheckedRun, main: SeenEvaluation) -> str:
+    """Return the name of the column or variable that has the labels of the main score."""
     variables = checked.run.tables
     if main.candidate is not None:
         return label_name(main.candidate.splitter, variables)

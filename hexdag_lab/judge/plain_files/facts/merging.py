@@ -45,6 +45,7 @@ def distinct(findings: list[Finding]) -> list[Finding]:
 
 
 def _with_leak(findings: list[Finding], leak: Finding) -> list[Finding]:
+    """Add a leak to the findings, merged with the finding that names its cause if there is one."""
     causes = [finding for finding in findings if finding.check in _CAUSES and finding.state == "failed"]
     # A leak without a line of its own is whatever the first run has found.
     same = [finding for finding in causes if _place(finding) == _place(leak) or _explains(finding, leak)]

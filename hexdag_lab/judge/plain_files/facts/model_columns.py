@@ -38,6 +38,7 @@ class ModelColumns:
             self._find_names()
 
     def _find_names(self) -> None:
+        """Name the model's columns by matching their values with the columns of the user's table."""
         train = self._sides.train
         table = train.columns.take(self.rows)
         labels_last = sorted(table.columns, key=lambda name: name in train.label_names)
@@ -118,6 +119,7 @@ def _without(features: Any, keys: list[Any]) -> Any:
 
 
 def _with_shuffled(features: Any, keys: list[Any]) -> Any:
+    """Return a copy of the features in which the columns `keys` are shuffled."""
     order = np.random.Generator(np.random.PCG64(0)).permutation(length(features))
     if hasattr(features, "with_columns"):  # Polars
         return features.with_columns(*(features[key].gather(order) for key in keys))

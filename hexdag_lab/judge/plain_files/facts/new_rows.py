@@ -136,6 +136,7 @@ def find_new_rows(checked: CheckedRun) -> Iterator[NewRows]:
 
 
 def _unscored_uses(checked: CheckedRun) -> list[SeenUse]:
+    """Return the latest predictions whose result no metric has got, in the order of the run."""
     scored = {evaluation.use.clock for evaluation in checked.evaluations if evaluation.use is not None}
     visits = Counter[object]()
     uses = []
@@ -148,7 +149,7 @@ def _unscored_uses(checked: CheckedRun) -> list[SeenUse]:
 
 
 def _is_beside_scores(checked: CheckedRun, use: SeenUse) -> bool:
-    """Predictions above the main score may be a part of it, as in a stack of models or a loop over days."""
+    """Whether a prediction is no part of the main score. In a stack of models or a loop over days, it may be."""
     if checked.main is None or checked.main.score.moment.clock < use.clock:
         return True
     clock = checked.main.score.moment.clock
@@ -160,6 +161,7 @@ def _is_beside_scores(checked: CheckedRun, use: SeenUse) -> bool:
 
 
 def _fit_behind(checked: CheckedRun, use: SeenUse) -> SeenFit | None:
+    """Return the fit of the model that makes this prediction, also if it is a copy or a pipeline's last step."""
     flow = checked.trace.flow
     fit = flow.fit_before(use.estimator, use.clock)
     if fit is None and not any(other.estimator is use.estimator for other in flow.fits):
@@ -221,6 +223,7 @@ def _entries(node: ast.Dict) -> dict[str, Any]:
 
 
 def _spelled_table(node: ast.AST) -> pd.DataFrame | None:
+    """Return the table that a literal in the code spells out, such as a dict of values, or None."""
     with suppress(ValueError, TypeError):  # it is computed, or no table
         match node:
             case ast.Dict():

@@ -289,6 +289,7 @@ def _passed_variable(value: ast.expr, position: int) -> str:
 
 
 def _assignments_of(node: ast.AST, file: str) -> Iterator[Assignment]:
+    """Yield the variables and columns that a node assigns, also by `assign`, `with_columns` or `alias`."""
     match node:
         case ast.Assign(targets=targets, value=value):
             for target in targets:
@@ -302,6 +303,7 @@ def _assignments_of(node: ast.AST, file: str) -> Iterator[Assignment]:
 
 
 def _targets_of(target: ast.expr, value: ast.expr, file: str, line: int) -> Iterator[Assignment]:
+    """Yield the variables and columns in an assignment's target, each with its value."""
     match target:
         case ast.Name(id=name):
             yield Assignment(name, False, value, file, line)

@@ -53,6 +53,7 @@ def _are_tables(sides: Sides) -> bool:
 
 
 def _compare(sides: Sides) -> Finding | None:
+    """Return a finding if the first numeric column whose test rows are in other units reaches the model."""
     train, test = (frame_of(side.features, spread_rows(len(side), MAX_ROWS)) for side in (sides.train, sides.test))
     if all(isinstance(key, str) for key in (*train, *test)) and list(train) != list(test):
         return None  # the model takes its columns by name
@@ -66,6 +67,7 @@ def _compare(sides: Sides) -> Finding | None:
 
 
 def _compare_column(sides: Sides, key: Any, train: Array, test: Array) -> Finding | None:
+    """Return a finding if a column's test rows are scaled or encoded differently from its training rows."""
     name = f"`{safe_line(key)}`" if isinstance(key, str) else f"column {key}"
     names = [key] if isinstance(key, str) else []
     if any(is_scaled(train) and is_scaled(test) for is_scaled in (_is_standard, _is_from_0_to_1)):
@@ -102,7 +104,7 @@ def _is_standard(values: Array) -> bool:
 
 
 def _is_from_0_to_1(values: Array) -> bool:
-    """If all rows were scaled together, only one side has the smallest of them, unless values repeat."""
+    """Whether the values look min-max scaled by themselves: nearly all distinct, from exactly 0 to exactly 1."""
     if values.min() != 0 or values.max() != 1 or np.isin(values, (0, 1)).sum() > 2:
         return False
     return len(values) >= MIN_PRECISE_ROWS and len(np.unique(values)) > 0.9 * len(values)

@@ -38,7 +38,7 @@ class RunRows(NamedTuple):
 
     @property
     def of_models(self) -> RunRows:
-        """Only those that a model was seen to get."""
+        """Return these rows with only the sides that a model was seen to get."""
         return self._replace(sides=[sides for sides in self.sides if sides.estimator is not None])
 
     def missing(self, check: str, question: str) -> Finding:
@@ -73,6 +73,7 @@ class _SideFinder:
         self._frames = [table for table in tables if hasattr(table, "columns") and table.shape[1] <= MAX_COLUMNS]
 
     def find(self) -> RunRows:
+        """Find the training and test rows of the scores, the main one first, and list those that stay unknown."""
         checked = self._checked
         by_use: dict[object, Sides] = {}
         unknown = []
@@ -100,6 +101,7 @@ class _SideFinder:
         return RunRows(list(by_use.values()), unknown, self._sources)
 
     def _of_evaluation(self, evaluation: SeenEvaluation) -> Sides | None:
+        """Return the training and test rows behind one score, or None if they cannot be found."""
         score, use = evaluation.score, evaluation.use
         if score.validation is not None:
             estimator = score.repeat.validation.estimator if score.repeat else None
@@ -118,7 +120,7 @@ class _SideFinder:
         return self._of_folds(division, use.estimator, evaluation)
 
     def _of_last_window(self, evaluation: SeenEvaluation) -> Sides | None:
-        """If one score has all windows of a backtest, its last turn stands for them."""
+        """Return the rows of a backtest's last window, which stands for a score of all windows."""
         splitter = None if evaluation.candidate is None else evaluation.candidate.splitter
         if not isinstance(splitter, BacktestSplitter):
             return None
@@ -154,6 +156,7 @@ class _SideFinder:
         return Sides(train, test, division.moment.site, division.moment.clock, estimator, None, evaluation)
 
     def _of_use(self, use: SeenUse, labels: Any, evaluation: SeenEvaluation | None) -> Sides | None:
+        """Pair the rows of a prediction with those of the model's fit, or return None if either are unknown."""
         fit = self._trace.flow.fit_before(use.estimator, use.clock) if evaluation is None else evaluation.fit
         if fit is None or not (has_rows(fit.features) and has_rows(use.features)):
             return None

@@ -40,6 +40,7 @@ def describe_saved_inputs(checked: CheckedRun, main: SeenEvaluation) -> SavedInp
 
 
 def _describe(checked: CheckedRun, fit: SeenFit, saves: list[SeenSave]) -> SavedInputs:
+    """Describe what the saved model takes: its columns, and the steps that prepare them."""
     tables = TrainingTables(checked)
     table = tables.of(fit)
     steps = list(table.steps)

@@ -57,7 +57,7 @@ def printed_instead(main: SeenEvaluation) -> NearValue | None:
 
 
 def _is_nearly_equal(number: str, value: float) -> bool:
-    """A difference beyond the third digit is another machine's or library's, and may not show in our sentence."""
+    """Whether a printed number equals the value to three digits. Beyond that, machines and libraries differ."""
     sizes = [shown for shown in (value, 100 * value) if 0 < shown < inf]
     return any(abs(abs(float(number)) - shown) < 10.0 ** (floor(log10(shown)) - 2) for shown in sizes)
 

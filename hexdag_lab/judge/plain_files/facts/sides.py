@@ -132,7 +132,7 @@ class Side:
                     break
 
     def _find_rows_in(self, frame: pd.DataFrame) -> Iterator[pd.DataFrame]:
-        """Rows that have lost their index are found by their numbers."""
+        """Yield this side's rows of a frame, found by their numeric values since they may have lost their index."""
         shared = [name for name in self.columns.select_dtypes("number") if name in frame]
         shared = [name for name in shared if name not in self.label_names]
         if shared:
@@ -144,7 +144,7 @@ class Side:
                 yield frame.take(first[np.searchsorted(known, ours)])
 
     def _aligned_tables(self) -> Iterator[Any]:
-        """A frame has these rows in this order if it has their labels so."""
+        """Yield the tables that have this side's rows in the same order. A frame is recognised by its labels."""
         for table in (self.features, self.given_labels):
             if hasattr(table, "columns") or isinstance(table, pd.Series):
                 yield table
@@ -157,6 +157,7 @@ class Side:
                     break
 
     def _parts_of(self, frame: Any) -> Iterator[Any]:
+        """Yield the parts of a frame that may be this side's rows: by length, by position or by index."""
         if length(frame) == len(self):
             yield frame
         if self.division is not None and self.rows is not None and length(frame) == self.division.rows:
@@ -255,7 +256,7 @@ def _contains(whole: Side, part: Side) -> bool:
 
 
 def _are_same_by_labels(train: Side, test: Side) -> bool:
-    """A formula of statsmodels is fitted on a matrix of its own, and predicts from the frame."""
+    """Whether one side's rows are among the other's, by index and label. A statsmodels formula has other columns."""
     are_frames = hasattr(train.features, "iloc") and hasattr(test.features, "iloc")
     if not are_frames or column_names(train.features) == column_names(test.features):
         return False

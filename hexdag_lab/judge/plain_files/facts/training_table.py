@@ -181,7 +181,7 @@ class TrainingTable(NumberTable):
         return {ours: theirs for ours, theirs in columns.items() if is_whole or self.spread[ours]}
 
     def _columns_with_values_of(self, call: Transform) -> dict[int, int]:
-        """After resampling, or a split by hand, the rows cannot be paired. Scaled values are still unmistakable."""
+        """Map our columns to those of a transformer's output by their scaled values, where rows cannot be paired."""
         output = as_numbers(frame_of(call.output)).astype(np.float32)
         names = list(getattr(call.features, "columns", ()))
         pairs = {position: position for position in range(self.width) if output.shape[1] == self.width}
@@ -211,7 +211,7 @@ class TrainingTable(NumberTable):
 
     @cached_property
     def _as_read(self) -> list[pd.DataFrame]:
-        """Its rows as they were read. Rows that the code generates are first seen where they are split."""
+        """These rows in the tables as they were read. Generated rows are taken from the first split."""
         tables = [table for _, table in self._tables.reads]
         tables = tables or [division.arrays[0] for division in self._tables.checked.trace.divisions[:1]]
         tables = list(filter(is_narrow, tables))
@@ -251,6 +251,7 @@ class TrainingTable(NumberTable):
         return self._before_formula(position)
 
     def _before_formula(self, position: int) -> list[EarlierValues]:
+        """Return the raw column from which a known formula, such as a scaling, has made this column, if any."""
         values = self.values[:, position]
         if len(np.unique(values)) < MIN_VALUES or position in self._unchanged:
             return []

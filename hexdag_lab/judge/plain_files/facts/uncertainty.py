@@ -59,7 +59,7 @@ def count_rows(evaluation: SeenEvaluation) -> int:
 
 
 def _count_scorings(evaluation: SeenEvaluation) -> int:
-    """A row counts once for each fold that scores it."""
+    """Count the scored rows of a cross-validation. A row counts once for each fold that scores it."""
     if (validation := evaluation.score.validation) is not None:
         return sum(len(test) for _, test in validation.pairs)
     assert evaluation.candidate is not None
@@ -90,7 +90,7 @@ def noise_against(evaluation: SeenEvaluation, scoring: Scoring, others: Array) -
 
 
 def _of_share(value: float, rows: int, whole: float) -> Uncertainty:
-    """Wilson's interval, which has a width also if no row is wrong."""
+    """Return Wilson's interval for a share such as accuracy. It has a width even if no row is wrong."""
     share = value / whole
     prior = NORMAL_QUANTILE**2 / rows
     middle = (share + prior / 2) / (1 + prior)
@@ -109,6 +109,7 @@ def _of_folds(scoring: Scoring, value: float, values: Array) -> Uncertainty | No
 
 
 def _of_jackknife(evaluation: SeenEvaluation, scoring: Scoring, value: float) -> Uncertainty | None:
+    """Return the score's interval by the jackknife, scaled to all rows if only a sample was used."""
     measured = _jackknife(evaluation, scoring, scoring.predictions)
     if measured is None:
         return None
@@ -132,6 +133,7 @@ def _around(scoring: Scoring, value: float, margin: float) -> Uncertainty | None
 
 
 def _jackknife(evaluation: SeenEvaluation, scoring: Scoring, predictions: Array) -> Score | None:
+    """Score a sample of the rows in parts, keeping groups and time blocks together. None if that fails."""
     rows = _sample(evaluation)
     labels = scoring.labels[rows]
     groups = _groups_of(evaluation)
@@ -161,7 +163,7 @@ def _groups_of(evaluation: SeenEvaluation) -> Array | None:
 
 
 def _sample(evaluation: SeenEvaluation) -> RowNumbers:
-    """Rows that belong together are all kept, since fewer of each group would not shrink the spread as others do."""
+    """Return at most `MAX_ROWS` random rows, or all if they have groups, whose spread does not scale with a sample."""
     rows = len(evaluation.labels)
     if rows <= MAX_ROWS or _groups_of(evaluation) is not None:
         return np.arange(rows)

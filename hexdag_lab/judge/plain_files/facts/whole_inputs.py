@@ -27,7 +27,7 @@ from .transformer_flow import TransformerFlow
 
 
 def find_skipped_pipeline(new: NewRows) -> WrongInput | None:
-    """The last step of a pipeline may be given rows that have passed the others, but not raw ones."""
+    """Return a mistake if raw rows go straight to the last step of a pipeline, without passing the others."""
     if not is_narrow(new.fit.features) or not is_narrow(new.use.features):
         return None
     raw = new.tables.of(new.fit)
@@ -46,7 +46,7 @@ def find_skipped_pipeline(new: NewRows) -> WrongInput | None:
 
 
 def find_refit_of_wide_rows(new: NewRows) -> WrongInput | None:
-    """Words and pixels have too many columns to follow, but the model gets a transformer's whole output."""
+    """Return a mistake if a transformer with a wide output, such as a vectorizer, is fitted again on new rows."""
     values = TransformerFlow(new.tables.checked.trace.flow)
     for call in new.tables.transforms_before(new.use.clock):
         refit = new.tables.fit_of(call)

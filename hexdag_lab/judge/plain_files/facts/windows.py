@@ -37,6 +37,7 @@ def has_own_label(frame: pd.DataFrame, name: str, label: int, groupings: Sequenc
 
 
 def _is_window(values: Array, labels: Array) -> bool:
+    """Whether the values are a moving statistic or a difference of the labels that uses each row's own label."""
     if len(labels) < MIN_ROWS or not np.isfinite(values[-1]):
         return False
     for window in _windows(pd.Series(labels), values):

@@ -130,6 +130,7 @@ class _InputComparison:
                 yield self._gaps(gaps)
 
     def _other_columns(self, names: list[str]) -> WrongInput:
+        """Describe how the new rows' columns differ from `names`: some are missing, extra or in another order."""
         given = self._given.names
         if missing := [name for name in names if name not in given]:
             advice = "make each column as for the training rows"
@@ -196,6 +197,7 @@ class _InputComparison:
             yield from _InputComparison(self._new, step.source, call).differences()
 
     def _refit(self, step: TrainingStep, call: Transform) -> WrongInput | None:
+        """Return a mistake if the new rows pass a step that was fitted again, and so get other values."""
         fit = self._new.tables.fit_of(call)
         if fit is None or fit is step.fit or "partial_fit" in (fit.method, step.fit.method):
             return None
@@ -219,6 +221,7 @@ class _InputComparison:
         return wrong._replace(columns=self._named(ours), is_proven=not step.name.endswith("Imputer"))
 
     def _missing_steps(self, positions: list[int]) -> Iterator[WrongInput]:
+        """Yield a mistake for each column whose new values look raw, although the training rows were transformed."""
         distance = self._training.distance(self._typical)
         far = [position for position in positions if distance[position] >= SUSPECT_DISTANCE]
         for position in sorted(far, key=lambda position: -distance[position]):
@@ -268,6 +271,7 @@ class _InputComparison:
         return is_raw
 
     def _extra_steps(self, positions: list[int]) -> Iterator[WrongInput]:
+        """Yield a mistake if the new rows pass a transformer that the training rows did not, or pass it twice."""
         training = self._training
         for call, output in self._transforms:
             fit = self._new.tables.fit_of(call)
@@ -319,6 +323,7 @@ class _InputComparison:
         return sources
 
     def _order_by_names(self) -> Iterator[WrongInput]:
+        """Yield a mistake if the names of the new rows' columns show that they are in another order."""
         if self._training.names and self._given.names and self._takes_by_name:
             return
         orders = [self._given.names] if self._given.names else map(self._names_in, self._sources)
@@ -350,7 +355,7 @@ class _InputComparison:
         return WrongInput(text, "select the columns in the order of the training rows", self._named(moved))
 
     def _order_by_values(self, positions: list[int]) -> Iterator[WrongInput]:
-        """Typed values have no names. Two of them have changed places if each suits only the other's column."""
+        """Yield a mistake if values without names seem to be in another order: each suits only another column."""
         training = self._training
         distance = training.distance(self._typical)
         if self._given.names or distance[positions].max() < FAR_DISTANCE / 2:
@@ -376,6 +381,7 @@ class _InputComparison:
     # -- categories
 
     def _other_codes(self, positions: list[int]) -> Iterator[WrongInput]:
+        """Yield a mistake for each column whose categories get other numbers than in the training rows."""
         for position, codes in self._training.codes.items():
             if position not in positions or self._new.overrides(codes.column, *self._named([position])):
                 continue
@@ -387,6 +393,7 @@ class _InputComparison:
                 yield from self._other_maps(position, codes)
 
     def _miscoded(self, position: int, codes: CategoryCodes, texts: pd.Series[Any]) -> WrongInput | None:
+        """Return a mistake if a category in `texts` has another number than in the training rows."""
         pairs = {(text, number) for text, number in zip(texts, self._values[:, position], strict=True)}
         numbers = {text: number for text, number in pairs if text in codes.numbers}
         wrong = sorted(text for text, number in numbers.items() if number != codes.numbers[text])
@@ -402,7 +409,7 @@ class _InputComparison:
         return _other_code(codes, wrong[0], number)
 
     def _other_maps(self, position: int, codes: CategoryCodes) -> Iterator[WrongInput]:
-        """A dict in the code of the rows may serve another purpose, so it proves nothing."""
+        """Yield an unproven mistake if a dict in the code gives a category another number than it was trained on."""
         known = [other.numbers.items() for other in self._training.codes.values()]
         if len(set(codes.numbers.values())) < len(codes.numbers):
             return

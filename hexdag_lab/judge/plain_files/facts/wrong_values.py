@@ -130,7 +130,7 @@ def _has_learned_other_units(checked: CheckedRun, evaluation: SeenEvaluation, le
 
 
 def _are_near(column: Array, labels: Array) -> bool:
-    """To cap a few training labels changes no units."""
+    """Whether most labels equal the column's values, so that the units are the same although a few are capped."""
     is_number = column.dtype.kind in "iuf" and labels.dtype.kind in "iuf"
     return is_number and bool(np.median(np.abs(column - labels)) <= column.std() / 100)
 

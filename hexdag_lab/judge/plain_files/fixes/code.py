@@ -64,7 +64,7 @@ class CodeText:
         return {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
 
     def _offset(self, line: int, column: int) -> int:
-        """The tree counts bytes, and of a line without its `%time`. So count from the line's end."""
+        """Convert a position in bytes to an offset. It counts from the line's end, as the tree lacks any `%time`."""
         rest = self._python[line - 1].encode()[column:].decode(errors="replace").rstrip()
         written = self._lines[line - 1].rstrip()
         if not written.endswith(rest):
@@ -176,7 +176,7 @@ class WrittenCall(NamedTuple):
 
     @property
     def scope(self) -> object:
-        """Its function, or else its module. All cells have the same."""
+        """The function that contains the call, or else its module. All cells have the same."""
         kinds = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
         module = self.text.key if isinstance(self.text.key, str) else ""
         return next((node for node in self._around() if isinstance(node, kinds)), module)
@@ -196,7 +196,7 @@ class WrittenCall(NamedTuple):
 
 
 def _is_unpacked(argument: ast.expr | ast.keyword) -> bool:
-    """`*args` or `**keywords`."""
+    """Whether an argument is `*args` or `**keywords`."""
     return isinstance(argument, ast.Starred) or (isinstance(argument, ast.keyword) and argument.arg is None)
 
 

@@ -65,7 +65,7 @@ def propose_fix(lab: Lab, code: FileCode, fixed: FileCode, summary: FixSummary) 
 
 
 def _run_ids(path: Path) -> Iterator[str]:
-    """The run of a study is named without the file's extension, so the two never want the same id."""
+    """Return the ids to try for the run of a fix. Unlike a study's, they have the file's extension."""
     name = (run_name(path.name).lstrip("-_.") or "notebook") + path.suffix
     return itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
 
@@ -78,6 +78,7 @@ def _is_of_file(state: RunState, path: Path, owner: str) -> bool:
 
 
 def _start(lab: Lab, code: FileCode) -> Run:
+    """Start a run whose only node has the file's code, and note it in the file's history."""
     taken = {row.id for row in lab.runs()}
     run_id = next(id_ for id_ in _run_ids(code.path) if id_ not in taken)
     connection = connection_of(lab)

@@ -20,6 +20,7 @@ def write_for_all_classes(code: UserCode, calls: Sequence[WrittenCall]) -> Itera
 
 
 def _write(code: UserCode, metric: WrittenCall, predict: WrittenCall, column: str) -> Iterator[SpanEdit]:
+    """Yield the edits that give the metric probabilities, in a new variable if the classes are still needed."""
     text = predict.text
     in_place = [text.rename_method(predict.method, "predict_proba"), text.insert(text.end(predict.node), column)]
     arguments = metric.values(2)
@@ -47,6 +48,6 @@ def _write(code: UserCode, metric: WrittenCall, predict: WrittenCall, column: st
 
 
 def _name_like(classes: str) -> str:
-    """`y_pred_rf` gives `y_proba_rf`."""
+    """Return a name for the probabilities, after that of the classes: `y_pred_rf` gives `y_proba_rf`."""
     name = re.sub(r"(?<![a-z])pred(s|ict|icted|ictions?)?(?![a-z])", "proba", classes, count=1)
     return f"{classes}_proba" if name == classes else name

@@ -19,6 +19,7 @@ def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
 
 
 def _with_seed(call: WrittenCall, seed: int) -> SpanEdit:
+    """Return the edit that gives a call `random_state=seed`, in the layout of its other arguments."""
     text = call.text
     for keyword in call.node.keywords:
         if keyword.arg == "random_state":

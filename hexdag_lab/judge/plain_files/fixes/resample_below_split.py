@@ -67,7 +67,7 @@ def _resampling(resample: WrittenCall, features: str, labels: str) -> str:
 
 
 def _is_about_resampling(comment: str) -> bool:
-    """If such a comment stayed, it would head the split."""
+    """Whether a comment is about resampling alone, so that it must not stay to head the split."""
     words = comment.lower()
     return "split" not in words and re.search("adasyn|balanc|sampl|smote", words) is not None
 

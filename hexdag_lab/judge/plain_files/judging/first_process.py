@@ -117,7 +117,7 @@ def run_first(
 
 
 def _scores_language_model(run: PlainRun, calls: Sequence[RecordedCall]) -> bool:
-    """A file may also ask one for features, and then fit and score a model of its own."""
+    """Whether the file scores a language model's answers, and does not just ask one for its own model's features."""
     if sum(call.is_chat for call in calls) < MIN_ROWS:
         return False
     return not run.trace.models.fitted_rows or any(score.model is None for score in run.trace.scores)
@@ -136,7 +136,7 @@ def _explain_unseen_calls(run: PlainRun, module_paths: Sequence[str], calls: Seq
 
 
 def _outcome_of_prompt(checked: CheckedRun, calls: Sequence[RecordedCall]) -> CheckOutcome:
-    """Its `failure` counts only if the replay finds no score above it."""
+    """Return the first outcome of a file that calls a model. Its `failure` counts only if no score is above it."""
     run = checked.run
     findings = [*study_notes.check_failing_code(checked), *study_notes.check_skipped_code(checked)]
     in_file = tuple(replace(finding, file=finding.file or run.file.name) for finding in findings)

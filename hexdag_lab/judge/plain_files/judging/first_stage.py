@@ -212,7 +212,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
 
 
 def _with_proven_cause(refused: Refused, findings: Iterable[Finding]) -> Refused:
-    """A study can only guess why a file with such a mistake does not fit."""
+    """Return a refusal that names the failed check behind it, if there is one, in place of the study's guess."""
     for finding in findings:
         if finding.state == "failed" and finding.check in _CAUSES.get(refused.rule, ()):
             place = finding.spell_place("python")
@@ -313,6 +313,7 @@ def _run_first(
     finds_errors: bool,
     answers: RecordedAnswers,
 ) -> None:
+    """Run and check the file in the child process. Its imports are heavy, so they happen only there."""
     from .first_process import run_first
     from .version_runs.process import describe_first_run
 
@@ -328,6 +329,7 @@ def _receive_checks(
     on_result: Callable[[CheckOutcome], None] | None,
     on_cell: CellReporter | None,
 ) -> CheckedFile:
+    """Wait for the first run's process, pass on its progress and findings, and return the checked file."""
     from .reruns import Reruns  # pandas loads here while the file runs
 
     with publishing(Path(request.path), process.folder) as publish:
@@ -358,6 +360,7 @@ def _receive_checks(
 def _check_prompt(
     request: FileRequest, result: CheckOutcome, reruns: Reruns, table: AnswerTable, report: Reporter | None
 ) -> CheckedFile:
+    """Check a file that calls a model by replaying it on its recorded answers."""
     from .prompt_runs import PromptRuns, describe_pass, outcome_with
 
     runs = PromptRuns(result.calls, reruns, table)
@@ -377,6 +380,7 @@ def _check_prompt(
 
 
 def _plan_prompt(checked: CheckedFile, runs: PromptRuns, sources: Files) -> PlannedPrompt | Refused:
+    """Plan the study of a file that calls a model, or return why there can be none."""
     from .prompt_plan import plan_prompt_study
 
     scored = checked.scored_pass
@@ -391,6 +395,7 @@ def _plan_prompt(checked: CheckedFile, runs: PromptRuns, sources: Files) -> Plan
 
 
 def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox | None, began: int) -> PlanDraft:
+    """Receive the draft of the study's plan, and add the findings and the stamps of the files that were read."""
     draft: PlanDraft = process.receive()
     # A comment never changes a verdict, so the study keeps what bears on one.
     findings = (
@@ -409,7 +414,7 @@ def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox 
 
 
 def _without_explained_number(plan: FilePlan, findings: Iterable[Finding]) -> FilePlan:
-    """A mistake in the user's formula is why the study's scorer gets another number, so only that mistake is told."""
+    """Drop the finding that our score differs from the user's, if a known mistake in the formula explains it."""
     if plan.study_value is None:
         return plan
     mistakes = (finding for finding in findings if (finding.check, finding.effect) == ("metric_arguments", "leak"))
@@ -422,7 +427,7 @@ def _without_explained_number(plan: FilePlan, findings: Iterable[Finding]) -> Fi
 def _plan_study(
     stack: ExitStack, request: FileRequest, drafts: list[PlanDraft], report: Reporter | None
 ) -> PlannedFile | Refused:
-    """`drafts` is emptied, so that only the new process has the user's table."""
+    """Prepare the study in a confined process. `drafts` is emptied, so that only that process has the table."""
     from .folds.preparation import prepare
 
     program = drafts[0].program
@@ -436,7 +441,7 @@ def _plan_study(
 
 
 def _do_without_study(checked: CheckedFile) -> None:
-    """To hide the labels is a further run, and the user has not agreed to one without a sandbox."""
+    """Note that the file gets no further run and no study, since the user has not agreed to one without a sandbox."""
     reason = f"there is no sandbox: {obstacle().partition(';')[0]}"
     skipped = not_run(
         "hidden_labels",
@@ -456,6 +461,7 @@ def prepare_folds(planned: PlannedFile, *, report: Reporter | None = None) -> Pr
 
 
 def _check_access(sandbox: Sandbox | None, *, has_stopped_write: bool) -> Iterator[Finding]:
+    """Yield notes on access: a write that was blocked, a missing sandbox, or an open network."""
     if has_stopped_write:
         text = "The file's output tells of a write outside the private copy that failed"
         yield caution("private_copy", text, "if the score needs it, run the file in place", Option("in_place"))
@@ -489,6 +495,7 @@ def _receive(process: CellProcess, title: str, report: Reporter | None, on_cell:
 
 @contextmanager
 def _showing_progress(title: str, report: Reporter | None) -> Iterator[Callable[[CellProgress], None]]:
+    """Yield a function that shows progress: through `report` if it is given, otherwise as a bar."""
     if report is not None:
         report(title)
         yield lambda progress: report(f"{title}: {progress.now}")

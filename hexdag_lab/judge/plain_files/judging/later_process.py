@@ -71,7 +71,7 @@ def run_again(send: Sender, isolation: Isolation, recorded: RecordedRun, variant
 
 
 def _compare_classes(score: SeenScore, recorded: RecordedRun) -> Iterator[Finding]:
-    """Other classes may be right equally often by chance. Numbers differ anyway, so only their score counts."""
+    """Yield a warning if this run predicts other classes than the first, which an equal score could hide."""
     pairs = list(zip(score.call.arguments, recorded.arguments, strict=True))
     are_classes = all(new.dtype.kind != "f" or (new == new.round()).all() for new, _ in pairs)
     if are_classes and score.validation is None and not all(are_equal(new, old) for new, old in pairs):
@@ -149,6 +149,7 @@ class VariantRun(PlainRun):
         return self._variant.purpose == "score" and len(self.trace.scores) > (self._recorded.main or 0)
 
     def _enter(self) -> None:
+        """Set up the process for the variant: its files, modules, arguments and seeds."""
         request = self._recorded.request
         path = self.copy.twin(request.path)
         files = {**self._recorded.git_files, **self._variant.settings}
@@ -175,7 +176,7 @@ class VariantRun(PlainRun):
         return backward_slice(flows, set(range(len(flows))) - self._skippable_statements())
 
     def _first_change(self) -> int:
-        """From there on even plots run, since the change may have broken them."""
+        """Return the index of the first changed statement. From there even plots run, as they may be broken."""
         if self.modules != self._recorded.modules:
             return 0
         original_keys = statement_keys(self._recorded.request.file.statements())
@@ -183,6 +184,7 @@ class VariantRun(PlainRun):
         return next((index for index, (new, old) in enumerate(pairs) if new != old), len(pairs))
 
     def _excuse(self, index: int, error: BaseException, leniency: Leniency, isolation: Isolation) -> None:
+        """Record a statement's failure as harmless, or raise if it may bear on the score."""
         failure = self._note_failure(index, error, leniency)
         is_denied = isinstance(error, OSError) or bool(isolation.denials(message_of(error)))
         if is_denied and self._keys[index] not in self._recorded.failed:
@@ -312,7 +314,7 @@ def _answered_by(call: OwnerCall, answer: Callable[[], Any]) -> OwnerCall:
 
 
 def _with_texts(modules: Mapping[str, OwnModule], texts: Mapping[str, str], package: str) -> dict[str, OwnModule]:
-    """An earlier version may import modules that no longer exist."""
+    """Return the modules with these texts. Those that only an earlier version imports are added."""
     names = {module.path: name for name, module in modules.items()}
     changed = dict(modules)
     for path, text in texts.items():

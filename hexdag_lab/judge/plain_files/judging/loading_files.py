@@ -86,6 +86,7 @@ def _read_loaders(request: FileRequest, inputs: SavedInputs) -> list[LoaderCode]
 
 
 def _describe_change(old: SavedInputs, new: SavedInputs) -> str:
+    """Return a phrase for how the saved model's inputs have changed, or "" if they have not."""
     from hexdag_lab.judge.plain_files.running.tracing.model_description import (  # it loads pandas
         InputDescription,
         describe_changed_inputs,
@@ -130,6 +131,7 @@ def _proven_mismatch(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
 
 
 def _other_columns(loader: LoaderCode, old: SavedInputs, new: SavedInputs) -> Finding | None:
+    """Return a warning if a loading file lacks a new column, passes a dropped one, or keeps the old order."""
     lists = loader.lists_like(old.names)
     lacking = [name for name in new.names if name not in old.names and not _is_named(name, loader)]
     # A table that is passed on whole may have a column of the data, but none that the training code computes.
@@ -152,11 +154,12 @@ def _other_columns(loader: LoaderCode, old: SavedInputs, new: SavedInputs) -> Fi
 
 
 def _is_named(column: str, loader: LoaderCode) -> bool:
-    """Also as one of its dummies."""
+    """Whether the loading file names a column, or one of its dummies."""
     return any(word == column or word.startswith(f"{column}_") for word in loader.words)
 
 
 def _other_steps(loader: LoaderCode, inputs: SavedInputs, request: FileRequest) -> Finding | None:
+    """Return a warning if a loading file does not prepare its rows with the same steps as the training code."""
     place = request.file.locate(inputs.cell, inputs.line)
     if inputs.idle_steps and loader.scales:
         text = f"{loader.name} uses the {listed(inputs.idle_steps)}, but the model has learned from raw values"
@@ -176,7 +179,7 @@ def _other_steps(loader: LoaderCode, inputs: SavedInputs, request: FileRequest) 
 
 
 def _doubt(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
-    """The inputs have changed, and nothing in the loader shows whether it has followed."""
+    """Return a warning if the model's inputs have changed, and nothing shows that the loading file has followed."""
     if not use.change or (loader.name, loader.digest) not in use.loaders_before:
         return None
     old, new = use.before[0], use.inputs

@@ -81,6 +81,7 @@ class Measurements:
                 self._measured[finding] = replace(finding, honest_value=fixed.after.value)
 
     def _settle(self, suspicion: Suspicion) -> None:
+        """Run the variant that tests a suspicion, and store the finding that confirms or clears it."""
         pending = suspicion.pending
         original = self._first.score
         result = self._run(pending, self._variant_for(suspicion))
@@ -134,6 +135,7 @@ class Measurements:
         return fixed._replace(findings=tuple(map(self.updated, fixed.findings)))
 
     def _verify(self, hints: Sequence[FixHint]) -> FixedFile | None:
+        """Write these fixes and run the result. Return the fixed file if their findings are gone."""
         fixed = self._write(hints)
         if fixed is None:
             return None

@@ -128,7 +128,7 @@ def refuse_unfit(name: str, scored: ScoredPass, findings: Sequence[Finding], mod
 
 
 def _context_of(file: PlainFile, may_change: tuple[int, int], score: int) -> CodeContext:
-    """By this code, a later call knows whether the file is still the one that was studied."""
+    """Return the code around the changeable cells, by which a later call recognises the studied file."""
     first, last = may_change
     below = file.between(last + 1, score if is_notebook(file.name) else sys.maxsize)
     above = file.above(first).text() if first else ""

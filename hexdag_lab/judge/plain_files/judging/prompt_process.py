@@ -130,6 +130,7 @@ def replay_version(send: Sender, isolation: Isolation, recorded: RecordedRun, va
 
 
 def _read(run: TracedRun, tracer: ValueTracer, replay: Any, max_rows: int, wanted: ScoreName) -> ScoredPass:
+    """Read the wanted score and its rows from a traced replay, and note the files that have these rows."""
     seeded = generator_states().seeded
     file = TracedFile(run.file.name, tracer, printed_so_far(), max_rows, replay, run.locate, run.place_of, seeded)
     try:

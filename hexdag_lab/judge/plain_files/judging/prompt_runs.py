@@ -96,6 +96,7 @@ class PromptRuns:
     def _complete(
         self, reruns: Reruns, variant: Variant, job: ReplayJob, allowance: CallAllowance | None, name: str
     ) -> ScoredPass:
+        """Replay a version, and first ask the model for any missing answers if `allowance` permits it."""
         result = _replay(reruns, variant, job)
         if isinstance(result, ScoredPass):
             return result
@@ -117,6 +118,7 @@ class PromptRuns:
         missing: Sequence[MissingRequest],
         name: str,
     ) -> list[RecordedCall]:
+        """Run a version with access to the model, record the calls that it sends, and return them."""
         routes = allowance.routes_for(missing, name)
         first = len(allowance.sent)
         try:

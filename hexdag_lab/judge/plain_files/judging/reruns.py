@@ -94,7 +94,7 @@ class Reruns:
 
 
 def readable_inputs(inputs: Sequence[str]) -> list[str]:
-    """Not every way to read a file can be recorded, so what the first run has opened stays readable."""
+    """Return the files that the first run has opened, or their folders if many. Not every read can be recorded."""
     paths = [path for path in inputs if "\n" not in path and Path(path).is_file()]
     if len(paths) <= MAX_ALLOWED_FILES:
         return paths

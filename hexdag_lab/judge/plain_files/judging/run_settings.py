@@ -98,6 +98,7 @@ def _stamps_by_name(checked: CheckedFile, code: FileCode) -> dict[str, tuple[Pat
 
 
 def _roles(checked: CheckedFile, stamps: dict[str, tuple[Path, Stamp]]) -> dict[str, _Role]:
+    """Classify each file that the run has read as rows, another table or a setting."""
     from .version_runs.read_tables import TableFiles  # it loads pandas, which a stored result does not need
 
     tables = TableFiles() if checked.first_score is None else checked.first_score.table_files
@@ -114,6 +115,7 @@ def _count_others(paths: Iterable[Path]) -> int:
 
 
 def _role(path: Path, tables: TableFiles, *, is_collection: bool) -> _Role:
+    """Classify a file as the scored rows, another table or a setting, by its use, its suffix and its size."""
     if path.name in tables.with_rows:
         return "rows"
     suffix = path.suffix.lower()

@@ -70,6 +70,7 @@ class VersionStanding:
         return Series(list(map(to_run, self.candidates)), starts_for, None if same is None else same.number)
 
     def _firsts_before_base(self, base_number: int | None, named: FileCode | None) -> list[FileVersion]:
+        """Return the candidates for the first accepted version, with which the total of all edits is compared."""
         base = None if base_number is None else self._by_number.get(base_number)
         anchor = base or next(iter(self._latest_accepted), None)
         if anchor is None:

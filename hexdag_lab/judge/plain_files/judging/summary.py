@@ -33,7 +33,7 @@ def summarize(checked: CheckedFile) -> FileCheck:
 
 
 def once_for_each_place(findings: Iterable[Finding]) -> list[Finding]:
-    """A loop over 50 models makes the same mistake 50 times, in the same line."""
+    """Keep the first finding at each place, since a loop over 50 models makes the same mistake 50 times."""
     first: dict[object, Finding] = {}
     for finding in findings:
         first.setdefault(place_of(finding), finding)

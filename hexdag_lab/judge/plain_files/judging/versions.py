@@ -191,7 +191,7 @@ class VersionJudge:
         return BaseScore(self.base.name, version.value)
 
     def _version_of_base(self) -> FileVersion | None:
-        """A commit or another file may have the code of a version too."""
+        """Return the version that has the base's code, also if the base is a commit or another file."""
         base = self._likeliest_base()
         if base is None:
             return None
@@ -229,6 +229,7 @@ class VersionJudge:
         return JudgedVersion(code, result, self._history, version, base and base.code, tuple(self._remarks))
 
     def _compare(self, checked: CheckedFile, read: Files, report: Reporter | None) -> Compared:
+        """Compare the checked code with its base, and add the version to go back to, if any."""
         from .comparison.compare import compare  # pandas is loaded only if something has to run
         from .comparison.prompt_edit import compare_prompts
 
@@ -271,6 +272,7 @@ class VersionJudge:
         return with_saved_model(result, self._request, inputs, of_base)
 
     def _key(self, saved_score: MainScore | None) -> str:
+        """Return the key under which this check's result is stored, from the code, the request and the base."""
         chosen = self._likeliest_base()
         base: list[object] = [self._base_name is None]
         if self.answers.models != Models():  # the report has the prices

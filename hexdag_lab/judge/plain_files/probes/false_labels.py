@@ -57,6 +57,7 @@ def replace_labels(tables: Iterable[Any], scored: RowNumbers, old: Array, new: A
 
 
 def _label_columns(tables: Iterable[Any], scored: RowNumbers, labels: Array) -> list[tuple[Any, int | None]]:
+    """Return each table and column that has the labels, or else the only one that has them in another form."""
     equal = []
     alike = []
     for table in tables:

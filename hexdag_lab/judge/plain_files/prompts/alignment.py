@@ -98,12 +98,13 @@ class Aligner:
         return [sweep for sweep in earlier if 2 * sum(text in sweep.calls for text in order) > len(order)]
 
     def _is_field(self, column: MarkColumn, order: Order) -> bool:
-        """The mean of a column of the data is no score."""
+        """Whether the marks are just a column of the data, whose mean is no score."""
         if column.metric is not None:
             return False
         return any(list(map(found.values.get, order)) == list(column.marks) for found in self._fields)
 
     def _fit(self, column: MarkColumn, order: Order, sweeps: list[CallSweep]) -> tuple[float, AlignedScore]:
+        """Match a column of marks with the calls and label fields. Return how well they agree, and the match."""
         if column.metric is not None:
             return self._fit_metric(column, order, sweeps)
         fields: list[LabelField | None] = [*self._fields] or [None]
@@ -117,6 +118,7 @@ class Aligner:
         return max(ranks), AlignedScore(column, order, labels, _ranked(sweeps, ranks), best)
 
     def _fit_metric(self, column: MarkColumn, order: Order, sweeps: list[CallSweep]) -> tuple[float, AlignedScore]:
+        """Match a metric's arguments with the calls and label fields. Return how well they agree, and the match."""
         assert column.metric is not None
         arguments = _arguments_of(column)
         shares = [[_explains(found, order, values) for found in self._fields] for values in arguments]
@@ -164,6 +166,7 @@ def _explains(found: LabelField, order: Order, labels: Sequence[Scalar]) -> floa
 
 
 def _fit_marks(marks: Sequence[float], order: Order, sweep: CallSweep, found: LabelField | None) -> LabelFit:
+    """Measure how well the marks are explained by whether each answer mentions its row's label."""
     answers = [sweep.answers.get(text) for text in order]
     labels = [None if found is None else found.values.get(text) for text in order]
     purity = _purity(list(zip(answers, labels, strict=True)), marks)

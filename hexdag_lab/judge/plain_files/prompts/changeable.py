@@ -69,7 +69,7 @@ def find_changeable(
 
 
 def _cells_of(file: PlainFile) -> dict[int, str]:
-    """A script has one for each statement at its top level, so that each is Python by itself."""
+    """Return the cells. A script gets one for each top-level statement, so that each is Python by itself."""
     if is_notebook(file.name):
         return dict(file.texts)
     spans: list[tuple[int, int]] = []
@@ -82,6 +82,7 @@ def _cells_of(file: PlainFile) -> dict[int, str]:
 
 
 def _text_files(request: FileRequest, paths: Sequence[str], scored: ScoredPass) -> dict[str, str]:
+    """Return the texts of those files that may hold a prompt, by name: no code and no rows."""
     home = Path(request.path).parent
     texts = {}
     for path in map(Path, paths):

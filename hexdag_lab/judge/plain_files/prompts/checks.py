@@ -153,6 +153,7 @@ def _field_that_selects(facts: PassFacts) -> str | None:
 
 
 def _dropped(facts: PassFacts, dropped: list[AnsweredRow]) -> Finding:
+    """Return the finding for rows that the score leaves out because their answer was not parsed."""
     scored = facts.scored
     text = (
         f"The score leaves out {counted(len(dropped), 'row')} whose answer was not parsed ({facts.name_rows(dropped)})"
@@ -165,6 +166,7 @@ def _dropped(facts: PassFacts, dropped: list[AnsweredRow]) -> Finding:
 
 
 def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]) -> Finding:
+    """Return a warning if some answers are none of the labels, or else a finding that the check has passed."""
     scored = facts.scored
     without_label = {row for row in rows if not any(label in words_of(row.answer) for label in classes)}
     outside = [row for row in rows if _is_own_label(row) or row in without_label]
@@ -230,13 +232,14 @@ def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
 
 
 def _may_be_context(facts: PassFacts, shown: list[AnsweredRow]) -> bool:
-    """Most lines of a dialogue are in the requests for the next few. Examples are few, or come with their labels."""
+    """Whether rows in other rows' prompts are context, as in a dialogue: most are shown, each in few requests."""
     count = len(facts.scored.scored_rows)
     are_rare = all(2 * len(facts.rows.prompts.find(row.input)) < count for row in shown)
     return are_rare and 2 * len(shown) >= count
 
 
 def _examples(facts: PassFacts) -> set[str]:
+    """Return the inputs that appear in the prompts of other rows, as few-shot examples do."""
     rows = facts.rows
     numbers = {number for row in facts.scored.rows for number in row.calls} - facts.scored.judge_calls
     return {

@@ -100,6 +100,7 @@ class FileScores:
         return -_KINDS.index(column.kind), is_implied, column.point.statement, not isinstance(node, ast.Compare)
 
     def _name(self, score: AlignedScore) -> NamedScore:
+        """Give a score its metric's name, its place, its value and the calls that it is about."""
         column = score.column
         of_model = [sweep for sweep in score.sweeps if not self._is_of_judge(sweep)] or score.sweeps
         if self._is_of_judge(score.sweeps[0]):  # the answers that this judge has read came last before it
@@ -122,6 +123,7 @@ class FileScores:
         return next(iter(sweep.calls.values()))[0] in self._judge_calls
 
     def _with_rivals(self, scores: list[NamedScore]) -> Iterator[NamedScore]:
+        """Yield the scores, with a distinguishing name for those that share a place and a metric."""
         counts = Counter((named.name.number, named.name.metric) for named in scores)
         numbers = Counter[object]()
         taken = set()
@@ -158,7 +160,7 @@ class FileScores:
         return self._default(matching)
 
     def _counterpart_of(self, wanted: ScoreName) -> NamedScore:
-        """Another version has chosen. Its cells may have moved, and its lines changed."""
+        """Return the score that best matches the one chosen in another version, whose cells may have moved."""
         of_rival = [named for named in self.all if wanted.rival and named.name.rival == wanted.rival]
         of_metric = [named for named in of_rival or self.all if named.name.metric == wanted.metric]
         of_code = [named for named in of_metric if named.name.code == wanted.code]
@@ -169,6 +171,7 @@ class FileScores:
         return min(fitting, key=lambda named: abs((named.name.number or 0) - number))
 
     def _is_named(self, named: NamedScore, wanted: ScoreName) -> bool:
+        """Whether this is the score that the user has asked for."""
         name = named.name
         is_metric = names_metric(wanted.metric, name.metric) or (wanted.metric == name.rival and not wanted.rival)
         if not is_metric or wanted.rival not in ("", name.rival):
@@ -192,12 +195,13 @@ class FileScores:
         return pick(rivals.values(), key=lambda named: named.value)
 
     def _requests_of(self, named: NamedScore) -> frozenset[str]:
-        """Passes with the same requests are repeats, and the best of those is only the luckiest."""
+        """Return the digests of a score's requests. Passes with the same ones are repeats, not alternatives."""
         calls = self._file.tracer.calls
         return frozenset(calls[number].call.digest for numbers in named.sweep.calls.values() for number in numbers)
 
 
 def _rank_as_default(named: NamedScore, most_rows: int) -> tuple[bool, ...]:
+    """Return the sort key by which the default score is chosen: the highest is the likeliest main score."""
     certainty = certainty_of(named.score)
     return (
         certainty.is_declared,

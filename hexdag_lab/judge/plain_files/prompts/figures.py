@@ -48,6 +48,7 @@ def main_score_of(scored: ScoredPass, models: Models) -> MainScore:
 
 
 def _interval_of(scored: ScoredPass, rows: Sequence[AnsweredRow]) -> tuple[float, float] | None:
+    """Return the confidence interval of a pass's score, or None if it cannot be computed."""
     groups = group_rows([rows])
     count = len(set(groups))
     with suppress(SchemaError):
@@ -64,7 +65,7 @@ def _interval_of(scored: ScoredPass, rows: Sequence[AnsweredRow]) -> tuple[float
 
 
 def _within_limits(interval: tuple[float, float] | None, scored: ScoredPass) -> tuple[float, float] | None:
-    """The mean of shares is a share, however few rows there are."""
+    """Clip the interval to the range of a share if all marks are between 0 and 1."""
     if interval is None or not all(0 <= (row.mark or 0) <= 1 for row in scored.rows):
         return interval
     return max(0.0, interval[0]), min(float(scored.scale), interval[1])
@@ -150,7 +151,7 @@ def _counts(row: AnsweredRow) -> bool:
 
 
 def _by_input(rows: Sequence[AnsweredRow]) -> dict[tuple[str, int], AnsweredRow]:
-    """Two rows may have one input and different labels, and threads may end in any order."""
+    """Key the rows by input and a number that follows their labels, so that the order of threads does not matter."""
     counts = Counter[tuple[str, str]]()
     labels: dict[str, list[str]] = {}
     for row in rows:

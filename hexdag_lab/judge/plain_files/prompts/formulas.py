@@ -90,6 +90,7 @@ def _scale_between(share: float, value: float) -> int | None:
 
 
 def _named_numbers(rows: RowMap) -> Iterator[_NamedNumber]:
+    """Yield the computed numbers whose name suggests a metric, such as `f1` or `precision`."""
     for site, scalars in rows.tracer.scalars.items():
         details = rows.tracer.code.sites[site]
         if not isinstance(details.node, ast.BinOp | ast.Call | ast.IfExp):
@@ -135,6 +136,7 @@ def _text_before(node: ast.AST, parts: list[ast.expr]) -> str:
 
 
 def _possible_predictions(rows: RowMap, field: LabelField) -> Iterator[_Predictions]:
+    """Yield the series of values that may be the predictions of a label field."""
     seen = set()
     for order, values, clock in (*_table_columns(rows), *_values_in_turns(rows)):
         labels = [field.values.get(text) for text in order]
@@ -159,6 +161,7 @@ def _table_columns(rows: RowMap) -> Iterator[tuple[Order, list[Scalar], int]]:
 
 
 def _values_in_turns(rows: RowMap) -> Iterator[tuple[Order, list[Scalar], int]]:
+    """Yield, for each expression with a value in most rows' turns, the rows, the values and the last clock."""
     for scalars in rows.tracer.scalars.values():
         sweeps: dict[Hashable, dict[str, Scalar]] = defaultdict(dict)
         clocks: dict[Hashable, int] = {}
@@ -181,6 +184,7 @@ def _share_in_answers(rows: RowMap, predictions: _Predictions) -> float:
 
 
 def _match(predictions: _Predictions, numbers: list[_NamedNumber]) -> Iterator[MarkColumn]:
+    """Yield a score for each named number that equals its metric, computed from these predictions."""
     arguments = np.array(predictions.labels, object), np.array(predictions.values, object)
     metrics = list(_metrics_of(*arguments))
     for number in numbers:

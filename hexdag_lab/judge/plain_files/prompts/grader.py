@@ -84,7 +84,7 @@ def find_reached(rows: RowMap, other: ValueTracer) -> set[CodeStatement]:
 
 
 def _values_by_site(tracer: ValueTracer, rows: RowMap) -> dict[int, Counter[Scalar]]:
-    """Threads and tasks end in any order, so only the number of times that a value is seen counts."""
+    """Count the values of each expression. Their order is ignored, since threads and tasks end in any order."""
     sites = tracer.code.sites
     values: dict[int, Counter[Scalar]] = defaultdict(Counter)
     for site, scalars in tracer.scalars.items():
@@ -103,7 +103,7 @@ def _steady(value: Scalar) -> Scalar:
 
 
 def _sites_with_raw_data(rows: RowMap) -> Iterator[int]:
-    """The text of a whole data file keeps its true labels."""
+    """Yield the expressions whose value is the text of a whole data file, which keeps its true labels."""
     sample = list(rows.inputs)[:: max(1, len(rows.inputs) // 10)]
     shortest = sum(map(len, rows.inputs)) // 2
     for site, scalars in rows.tracer.scalars.items():
@@ -194,7 +194,7 @@ def _without_wording(statement: CodeStatement, calls: list[RecordedCall]) -> str
 
 
 def _has_own_loop(call: ast.Call) -> bool:
-    """`sum(ask(text) == label for …)` waits for the model too, but its comparison is the grader."""
+    """Whether a call has a comparison within it, which is the grader, as in `sum(ask(text) == label for …)`."""
     return any(isinstance(part, ast.Compare) for part in ast.walk(call))
 
 
@@ -205,7 +205,7 @@ def _ends(statement: CodeStatement) -> set[CodePosition]:
 def _in_functions_of_judge(
     tracer: ValueTracer, judging: set[CodePosition], asking: set[CodePosition]
 ) -> set[CodeStatement]:
-    """If the judge says the same of each row, no value shows what the code makes of its answer."""
+    """Return the statements of the functions that ask only the judge. Constant answers would not reveal them."""
     statements = tracer.code.statements
     of_judge = {statement.function() for statement in statements if judging & _ends(statement)}
     of_model = {statement.function() for statement in statements if asking & _ends(statement)}
@@ -216,7 +216,7 @@ def _in_functions_of_judge(
 def _constants(
     rows: RowMap, statement: CodeStatement, asking: Collection[CodePosition], model_calls: list[RecordedCall]
 ) -> Iterator[tuple[str, str]]:
-    """A result may hold the name of the model or the prompt beside the label. Those are left out."""
+    """Yield the code and value of a statement's constants, except those sent to the model, such as its prompt."""
     tracer = rows.tracer
     calls = (part for part in ast.walk(_head(statement.node)) if isinstance(part, ast.Call))
     holes = [call for call in calls if position_of(statement.file, call) in asking and not _has_own_loop(call)]
@@ -282,6 +282,7 @@ def _leading_to(
 
 
 def _bears_on(statement: CodeStatement, needed: set[str], relevant: set[CodeStatement], own: set[str]) -> bool:
+    """Whether a statement may affect the `needed` variables or the flow of a `relevant` statement."""
     node = _head(statement.node)
     function = statement.function()
     if isinstance(node, Function | ast.ClassDef):
@@ -300,7 +301,7 @@ def _bears_on(statement: CodeStatement, needed: set[str], relevant: set[CodeStat
 
 
 def _names_in(node: ast.AST) -> set[str]:
-    """Attributes count too, since they may be methods."""
+    """Return the names in a node, including attributes, since those may be methods."""
     return {getattr(part, "id", None) or getattr(part, "attr", "") for part in ast.walk(node)} - {""}
 
 

@@ -47,6 +47,7 @@ def _tables(tracer: ValueTracer) -> Iterator[RowSource]:
 
 
 def _series_of_records(tracer: ValueTracer) -> Iterator[RowSource]:
+    """Yield the values that each loop or expression has taken in turn, as a table of possible rows."""
     series: dict[object, list[tuple[Record, int]]] = defaultdict(list)
     for iteration in tracer.iterations:
         series["subject", iteration.site].append((iteration.subject, iteration.clock))
@@ -170,7 +171,7 @@ def _is_vocabulary(part: _InputColumn, column: _InputColumn) -> bool:
 
 
 def _fills_later_texts(part: _InputColumn, column: _InputColumn) -> bool:
-    """A function may send other prompts before there are rows, as one that asks the model to write them."""
+    """Whether the texts of `part` fill those of `column` that come later. Earlier prompts may have written the rows."""
     if part.clock <= column.clock or _is_id(part):
         return False
     later = [(text, clock) for text, clock in column.asked.items() if clock > part.clock][-SAMPLED_ROWS:]
@@ -195,6 +196,7 @@ def _is_id(column: _InputColumn) -> bool:
 
 
 def _declared_inputs(tracer: ValueTracer) -> Counter[str]:
+    """Count the inputs that the file names with `hx.score(..., row=...)`."""
     inputs = Counter[str]()
     singles = Counter[str]()
     for score in tracer.declared:

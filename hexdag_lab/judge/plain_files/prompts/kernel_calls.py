@@ -29,6 +29,7 @@ class _KernelCalls(CallListener):
         start_recording(self)  # a kernel may run each cell in another context
 
     def note(self, heard: HeardCall) -> None:
+        """Record a successful call. It replaces the answers that earlier cells got for the same request."""
         call = RecordedCall.of(heard)
         if call.has_failed:
             return

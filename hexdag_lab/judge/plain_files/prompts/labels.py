@@ -70,7 +70,7 @@ def find_label_fields(rows: RowMap) -> list[LabelField]:
 
 
 def _joined(parts: Iterable[LabelField]) -> list[LabelField]:
-    """The rows may come from a table for each subject. Columns of one name are joined, unless they disagree."""
+    """Join the label columns of one name from several tables, as with one for each subject, unless they disagree."""
     joined: dict[frozenset[Any], LabelField] = {}
     for part in parts:
         known = joined.setdefault(part.keys, part)
@@ -80,6 +80,7 @@ def _joined(parts: Iterable[LabelField]) -> list[LabelField]:
 
 
 def _all_fields(rows: RowMap, asked_at: Mapping[str, int]) -> Iterator[LabelField]:
+    """Yield each column that may be the labels: those in a table with the inputs, then lists of equal length."""
     first_call = min(asked_at.values(), default=0)
     inputs_by_length: dict[int, list[Scalar]] = {}
     for source in rows.sources:
@@ -105,7 +106,7 @@ def _is_counter(path: FieldPath, values: list[Scalar]) -> bool:
 
 
 def _keys_of(path: FieldPath) -> frozenset[Any]:
-    """In {"answer": ["c"]}, the label has the key 0, and the name "answer"."""
+    """Return the keys by which a label is known. In {"answer": ["c"]}, these are 0 and "answer"."""
     names = [key for key in path if isinstance(key, str)]
     return frozenset((*path[-1:], *names[-1:]))
 
@@ -208,6 +209,7 @@ class LabelFalsifier:
             return self._falsify(value, is_read, MAX_DEPTH)
 
     def _falsify(self, value: Any, is_read: bool, depth: int) -> Any:
+        """Return a value with its labels replaced by false ones, in place where possible, down to `depth`."""
         if is_scalar(value) or not depth:
             return value
         if isinstance(value, pd.DataFrame):
@@ -228,6 +230,7 @@ class LabelFalsifier:
         return min(done, length)
 
     def _falsify_items(self, items: Any, is_read: bool, depth: int) -> Any:
+        """Replace the labels in a dict, list or array by false ones, and return it."""
         start = self._first_new(items, len(items))
         if start == len(items):
             return items
@@ -252,6 +255,7 @@ class LabelFalsifier:
         return self._replace(record, text, None, only_named=True) if is_read else record
 
     def _replace(self, value: Any, text: str, key: Any, *, only_named: bool = False) -> Any:
+        """Return a value or record of the row with the input `text`, with a false label in place of the true one."""
         if is_scalar(value):
             return self._false_value(value, text, key, only_named=only_named)
         fields = list(fields_of(value) or ())
@@ -277,6 +281,7 @@ class LabelFalsifier:
         return is_text and any(key in other.keys and other.values.get(text) == value for other in self._others)
 
     def _falsify_frame(self, frame: pd.DataFrame, is_read: bool) -> None:
+        """Replace the labels in a frame's label columns by false ones, in place."""
         texts = (column for _, column in frame.items() if column.dtype.kind in "OT")
         inputs = max(texts, key=lambda column: column.isin(self._label_sources).sum(), default=None)
         if inputs is None:

@@ -93,7 +93,7 @@ def _as_printed(column: MarkColumn, printed: PrintedNumbers) -> MarkColumn | Non
 
 
 def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) -> MarkColumn | None:
-    """A list of results may lack the rows that have failed, while its sum is divided by the number of all rows."""
+    """Add a 0 for each row that a list of results lacks, if the file prints its sum divided by all `count` rows."""
     missing = count - column.length
     is_most = len(column.marks) == column.length > missing > 0
     if not is_most or column.points or not any(column.marks):
@@ -103,7 +103,7 @@ def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) 
 
 
 def _computed_values(rows: RowMap) -> Iterator[tuple[Scalar, int]]:
-    """With few rows, a mean is often a round number, as a row's own mark is. So what is only read does not count."""
+    """Yield the computed numbers that may be a mean, with their clocks. What is only read may be a row's own mark."""
     tracer = rows.tracer
     for site, scalars in tracer.scalars.items():
         node = tracer.code.sites[site].node
@@ -127,7 +127,7 @@ def _as_mark(value: Scalar) -> float | None:
 
 
 def _marks_of(values: Sequence[Scalar]) -> list[float | None]:
-    """A list of "correct" and "wrong" is counted too."""
+    """Convert values to marks. Words such as "correct" and "wrong" become 1 and 0."""
     texts = {value for value in values if isinstance(value, str)}
     passed = {text for text in texts if _PASSED.fullmatch(text.strip())}
     if passed and len(texts) <= MAX_RIVALS_IN_TURN:
@@ -148,6 +148,7 @@ def marks_of_metric(site: int, point: RunPoint, call: MetricCall) -> MarkColumn:
 
 
 def _declared(tracer: ValueTracer) -> Iterator[MarkColumn]:
+    """Yield the marks of each `hx.score`. Calls for single rows in one loop make one column."""
     singles: dict[Hashable, list[DeclaredScore]] = defaultdict(list)
     for score in tracer.declared:
         if len(score.args) == 1 and is_scalar(score.args[0]):
@@ -163,6 +164,7 @@ def _declared(tracer: ValueTracer) -> Iterator[MarkColumn]:
 
 
 def _of_declared(score: DeclaredScore) -> MarkColumn | None:
+    """Return the marks that one `hx.score` gives the rows, or None if they are too few or its metric is unknown."""
     site, point, args, keywords = score
     if len(args) == 1:
         marks = [_as_mark(value) or 0.0 for value in _column_of(args[0])]
@@ -211,6 +213,7 @@ class _TermSearch:
         self._last: dict[Hashable, RunPoint] = {}
 
     def columns(self) -> Iterator[MarkColumn]:
+        """Yield each series of values by row whose mean may be a score, from expressions and from counters."""
         tracer = self._tracer
         counters: dict[str, list[int]] = defaultdict(list)
         for site, scalars in tracer.scalars.items():
@@ -231,13 +234,14 @@ class _TermSearch:
             yield from self._of_idle_counter(sites, sweeps)
 
     def _of_idle_counter(self, sites: tuple[int, ...], counted: dict[Hashable, Terms]) -> Iterator[MarkColumn]:
-        """With a prompt that gets no row right, the same loop never reaches its counter."""
+        """Yield marks of 0 for each sweep of the same loop that never reaches the counter, as if no row is right."""
         loops = {self._sweeps[key].iterations[0].site for key in counted}
         for key, sweep in self._sweeps.items():
             if key not in counted and sweep.iterations[0].site in loops:
                 yield self._column(sites, key, dict.fromkeys(sweep.iterations, 0.0), sweep.iterations)
 
     def _of_expression(self, site: int, values: Sequence[tuple[Scalar, RunPoint]]) -> Iterator[MarkColumn]:
+        """Yield the columns of marks that the values of one expression could form."""
         details = self._tracer.code.sites[site]
         if details.is_item and all(isinstance(value, str) for value, _ in values):
             yield from self._of_expression(site, [(True, point) for _, point in values])  # as in `len(right_ones)`
@@ -256,7 +260,7 @@ class _TermSearch:
     def _of_counter(
         self, sites: tuple[int, ...], key: Hashable, terms: Terms, counters: list[Terms]
     ) -> Iterator[MarkColumn]:
-        """Another counter may be its denominator, or count the rows that this leaves out."""
+        """Yield the marks that a counter could stand for, with all rows or another counter as its denominator."""
         sums = {iteration: sum(marks) for iteration, marks in terms.items()}
         iterations = self._sweeps[key].iterations
         yield self._column(sites, key, sums, iterations)
@@ -271,7 +275,7 @@ class _TermSearch:
     def _of_points(
         self, sites: tuple[int, ...], key: Hashable, sums: dict[Iteration, float], other: Terms
     ) -> Iterator[MarkColumn]:
-        """A row may have several things to get right, as in `found += hits` and `possible += len(expected)`."""
+        """Yield marks out of several points a row, as in `found += hits` and `possible += len(expected)`."""
         iterations = self._sweeps[key].iterations
         points = [sum(other.get(iteration, ())) for iteration in iterations]
         earned = [sums.get(iteration, 0.0) for iteration in iterations]
@@ -289,6 +293,7 @@ class _TermSearch:
         return sweeps
 
     def _place_of(self, point: RunPoint) -> tuple[Hashable, Iteration] | None:
+        """Return the key of the sweep over the rows and the iteration that a point lies in, if any."""
         turn = self._rows.turn_at(point)
         if turn is not None:
             if turn.sweep not in self._sweeps:
@@ -303,6 +308,7 @@ class _TermSearch:
     def _column(
         self, sites: tuple[int, ...], key: Hashable, terms: dict[Iteration, float], counted: list[Iteration]
     ) -> MarkColumn:
+        """Return the marks of the `counted` iterations of a sweep. One without a term gets 0."""
         sweep = self._sweeps[key]
         is_counted = set(counted)
         positions = [position for position, iteration in enumerate(sweep.iterations) if iteration in is_counted]
@@ -313,7 +319,7 @@ class _TermSearch:
 
 
 def _is_constant(node: ast.AST, values: Sequence[tuple[Scalar, RunPoint]]) -> bool:
-    """Such as a flag that a branch uses. Truth values are left alone, since all rows may be right."""
+    """Whether a variable always has one value, as a flag does. Truth values do not count: all rows may be right."""
     distinct = {value for value, _ in values}
     is_number = len(distinct) == 1 and distinct.isdisjoint({True, False})
     return is_number and isinstance(node, ast.Name | ast.Attribute)

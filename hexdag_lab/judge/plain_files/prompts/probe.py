@@ -120,7 +120,7 @@ class _FieldTrial:
         return [mark == best for mark in marks]
 
     def _is_among_options(self) -> bool:
-        """The code may shuffle the right text among wrong ones. The prompt then has a wrong choice just as often."""
+        """Whether the label is in the prompt only as one of several options, as often as the wrong choice is."""
         rows, score = self._rows, self._score
         sweep = score.sweeps[0]
         if len(set(self._label.values.values())) <= len(score.rows) / 2:
@@ -219,7 +219,7 @@ class _ProbeRun:
         return ReplayProbe(None, False, reached, frozenset(changed), tracer, self._has_other_rows())
 
     def _rarest_answers(self) -> Iterator[tuple[tuple[CodePosition, ...], RecordedCall]]:
-        """With the rarest answer for all rows, whatever depends on the answers sees other values."""
+        """Yield each call site's rarest answer. Given to all rows, it changes whatever depends on the answers."""
         numbers: dict[tuple[CodePosition, ...], list[int]] = defaultdict(list)
         for number, seen in enumerate(self._rows.tracer.calls):
             if not seen.call.has_failed:

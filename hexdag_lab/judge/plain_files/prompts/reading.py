@@ -70,7 +70,7 @@ def _find_columns(file: TracedFile, rows: RowMap, fields: Sequence[LabelField]) 
 
 
 def _is_part_of(column: MarkColumn, formula: MarkColumn) -> bool:
-    """Precision is also the mean of `tp` over the rows that were predicted positive. But those are not its rows."""
+    """Whether marks give a formula's value on fewer rows, as the mean of `tp` over predicted positives is precision."""
     assert formula.metric is not None
     is_smaller = column.metric is None and len(column.marks) < len(formula.marks)
     return is_smaller and isclose(fmean(column.marks), formula.metric.value)
@@ -105,7 +105,7 @@ class _PassReader:
         return frozenset(number for number, seen in enumerate(rows.tracer.calls) if seen.stack in stacks)
 
     def _find_rating_calls(self, score: AlignedScore) -> frozenset[int]:
-        """A judge may get no label, though the file has some. It reads each answer, and gives a grade."""
+        """Return the calls of a judge that grades each answer without getting a label, although the file has some."""
         label = self._probed.label
         if label is None or score.column.metric is not None or set(score.column.marks) <= {0.0, 1.0}:
             return frozenset()
@@ -125,7 +125,7 @@ class _PassReader:
         return rated >= NEARLY_ALL * len(later.calls)
 
     def _follows_answer(self, number: int) -> bool:
-        """A second prompt may have the label too, and that is a leak."""
+        """Whether a call is its row's first, or quotes an earlier answer. A mere second prompt with the label leaks."""
         rows = self._rows
         earlier = [
             rows.answers[other]
@@ -148,6 +148,7 @@ class _PassReader:
         return graded or [max(scores, key=certainty_of)]
 
     def read(self, wanted: ScoreName) -> ScoredPass:
+        """Choose the wanted score, and return it with its rows, its grader and the findings of the checks."""
         chosen = self._scores.choose(wanted)
         score = chosen.score
         label = self._probed.label
@@ -191,7 +192,7 @@ class _PassReader:
         return scored._replace(findings=run_pass_checks(facts))
 
     def _doubt_group(self, chosen: NamedScore, scored: ScoredPass) -> str:
-        """A file may print a score for each topic, and none of all rows."""
+        """Return a doubt if the file prints only scores of groups, such as topics, and none of all rows; else ""."""
         rows = set(chosen.score.rows)
         has_sibling = any(
             named.sweep is chosen.sweep and rows.isdisjoint(named.score.rows) for named in self._scores.all
@@ -230,6 +231,7 @@ class _PassReader:
     def _answered_rows(
         self, chosen: NamedScore, labels: Sequence[Scalar], predictions: Sequence[Scalar] | None
     ) -> Iterator[AnsweredRow]:
+        """Yield each row with its label, answer and mark. A row that was answered but not scored has no mark."""
         score = chosen.score
         sweeps = self._sweeps_of(chosen)
 

@@ -46,7 +46,7 @@ class AnsweredHandle:
 
     @classmethod
     def replaying(cls, call: RecordedCall) -> AnsweredHandle:
-        """A lost connection is lost again on the sandbox's closed network, so the client raises its own error."""
+        """Return a handle with the recorded response. A lost connection has none, and is lost again in the sandbox."""
         return cls(call.response() if call.texts.status else None)
 
     def show(self, response: ResponseReader) -> None:

@@ -24,6 +24,7 @@ def find_row_files(paths: Iterable[Path], scored: ScoredPass) -> frozenset[str]:
 
 
 def _has_rows(path: Path, sample: list[str]) -> bool:
+    """Whether a file has at least half of the sampled inputs. For a large or binary file, its suffix decides."""
     content = read_settings(path)
     if content is None:  # it is large, or no text
         return path.suffix.lower() in (*TABLE_SUFFIXES, ".json", ".txt")

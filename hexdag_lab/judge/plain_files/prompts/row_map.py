@@ -86,6 +86,7 @@ class RowMap:
         return named
 
     def _owners_of(self, number: int) -> list[str]:
+        """Return the inputs of the rows that a call is about, without those that it only quotes as examples."""
         named = self.named[number]
         iteration = self.tracer.calls[number].point.iteration
         for outer in iteration.chain() if iteration else ():
@@ -109,7 +110,7 @@ class RowMap:
         return self.prompts.prompts[number].count(words_of(text)[:-1]) > min(counts)
 
     def _add_unnamed_owners(self) -> None:
-        """The second call of a chain may have only the answer to the first."""
+        """Give a call that names no row to the row of its turn. In a chain, it may have only the earlier answer."""
         asked: set[str] = set()
         for seen, owners, answer in zip(self.tracer.calls, self.owners, self.answers, strict=True):
             if not owners and (turn := self.turn_at(seen.point)) is not None:
@@ -119,6 +120,7 @@ class RowMap:
             asked.update(owners)
 
     def _find_sweeps(self) -> list[CallSweep]:
+        """Group the chat calls into sweeps, in each of which one place in the code answers the rows once."""
         sweeps: dict[Hashable, CallSweep] = {}
         answered = Counter[Hashable]()
         for number, seen in enumerate(self.tracer.calls):
@@ -162,6 +164,7 @@ class RowMap:
         return rows
 
     def _find_turns(self) -> dict[Hashable, list[RowTurn]]:
+        """Return the iterations that are about exactly one row, grouped by their sweep over the rows."""
         turns: dict[Hashable, list[RowTurn]] = defaultdict(list)
         visits = Counter[Hashable]()
         for iteration in self.tracer.iterations:
@@ -189,6 +192,7 @@ class RowMap:
         return orders
 
     def _all_orders(self) -> Iterator[tuple[Order, int]]:
+        """Yield each order in which the file has had its rows, in a table or a loop, with its clock."""
         for source in self.sources:
             if (column := self.input_column(source)) is not None:
                 yield tuple("" if value is None else str(value) for value in column), source.clocks[0]
@@ -213,7 +217,7 @@ class RowMap:
 
 
 def _without_parts(texts: list[str]) -> list[str]:
-    """The prompt for "my new card" also has the input "card"."""
+    """Drop the texts that are within another. The prompt for "my new card" also has the input "card"."""
     return [text for text in texts if not any(_is_within(text, other) for other in texts)]
 
 

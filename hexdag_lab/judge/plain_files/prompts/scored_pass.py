@@ -111,7 +111,7 @@ class ScoredPass(NamedTuple):
 
     @property
     def worst_mark(self) -> float:
-        """That of a wrong answer."""
+        """The mark of a wrong answer."""
         marks = [row.mark for row in self.rows if row.mark is not None]
         return min(0.0, *marks) if self.best == "max" else max(1.0, *marks)
 

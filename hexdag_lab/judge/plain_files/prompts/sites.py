@@ -122,6 +122,7 @@ class _Rewriter(ast.NodeTransformer):
         return ast.Constant(self._statement.sites[-1])
 
     def visit(self, node: ast.AST) -> Any:
+        """Wrap an expression in the hook that reports its value, if it is of a kind that is traced."""
         if node in self._untouched or isinstance(node, ast.pattern | ast.arg):
             return node
         if isinstance(node, ast.stmt):
@@ -135,6 +136,7 @@ class _Rewriter(ast.NodeTransformer):
         return _hook("see", node, site, super().visit(node))
 
     def _visit_statement(self, node: ast.stmt) -> Any:
+        """Register a statement, and rewrite it as the one to which its expressions belong."""
         original = self._originals[node]
         assert isinstance(original, ast.stmt)
         outer = self._statement
@@ -148,6 +150,7 @@ class _Rewriter(ast.NodeTransformer):
     # -- statements
 
     def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> ast.AST:
+        """Wrap a function's body in the hook that reports each call and its arguments."""
         if any(_COMPILED.search(ast.unparse(decorator)) for decorator in node.decorator_list):
             return node
         is_generator = any(isinstance(part, ast.Yield | ast.YieldFrom) for part in ast.walk(node))
@@ -224,6 +227,7 @@ class _Rewriter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
+        """Route a call through the `call` hook, and mark what it appends or summarises."""
         name = callee_name(node)
         if name in ENTRY_POINTS and ast.unparse(node.func).count(".") == 1:  # the run must still see our own calls
             self._untouched.add(node.func)

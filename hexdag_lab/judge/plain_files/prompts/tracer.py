@@ -190,7 +190,7 @@ class ValueTracer:
     # -- the hooks
 
     def see(self, site: int, value: Any) -> Any:
-        """`x` becomes `see(site, x)`."""
+        """Record the value of an expression, and return it. In traced code, `x` becomes `see(site, x)`."""
         if self.scores and self.scores[-1] is not self._last_score:
             self._last_score = self.scores[-1]
             self.metrics.append(SeenMetric(site, self._now(), self._last_score.call))
@@ -207,6 +207,7 @@ class ValueTracer:
         return value if self._falsify is None else self._falsify(value, self.code.sites[site].is_read)
 
     def _note_object(self, site: int, value: Any) -> None:
+        """Record a value that is no scalar: as a job if it is a future, else as a record, collection or table."""
         point = self._now()
         if isinstance(value, Future):
             if point.iteration is not None and value in self._jobs:
@@ -233,7 +234,7 @@ class ValueTracer:
         return value
 
     def call(self, site: int, raw: hooks.RawSite, function: Any) -> Any:
-        """`f(x)` becomes `call(site, raw, f)(x)`."""
+        """Return the function, wrapped if its calls are followed. `f(x)` becomes `call(site, raw, f)(x)`."""
         if is_user_function(function):
             return function
         if inspect.isfunction(function) and (function.__module__, function.__name__) == _OUR_SCORE:
@@ -271,7 +272,7 @@ class ValueTracer:
             _current.set(outer)
 
     def loop(self, site: int, items: Iterable[Any]) -> Iterator[Any]:
-        """`for item in items` becomes `for item in loop(site, items)`."""
+        """Yield the items, and record each turn. `for item in items` becomes `for item in loop(site, items)`."""
         outer = _current.get()
         turns: list[Iteration] = []
         is_reader = type(items).__module__ in ("csv", "_csv")

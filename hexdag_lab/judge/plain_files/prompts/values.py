@@ -60,7 +60,7 @@ def fields_of(value: Any) -> Iterable[tuple[Any, Any]] | None:
 
 
 def _is_row_of_frame(series: Any) -> bool:
-    """A column has a text as its name, and a row has texts as its index."""
+    """Whether a series is a row of a frame. A row has texts as its index, and a column has a text as its name."""
     if len(series) > MAX_FIELDS or isinstance(series.name, str):
         return False
     return bool(series.index.inferred_type == "string")

@@ -220,7 +220,7 @@ class EditText(NamedTuple):
 
     @property
     def versions_and_verdict(self) -> str:
-        """Both in a few words: "v3, against v2 · verdict: unclear"."""
+        """The versions and the verdict in a few words: "v3, against v2 · verdict: unclear"."""
         return f"{self.against} · verdict: {self.verdict}"
 
     @property
@@ -283,7 +283,7 @@ class EditText(NamedTuple):
 
     @property
     def intervals(self) -> list[MeasuredInterval]:
-        """That of the folds, and that of the test rows, as far as they were measured and have a width."""
+        """The intervals of the folds and of the test rows, as far as they were measured and have a width."""
         comparison, evidence = self.comparison, self.comparison.evidence
         before, after = evidence.holdout_before, evidence.holdout_after
         if self.verdict == "unchecked" or before is None or after is None:

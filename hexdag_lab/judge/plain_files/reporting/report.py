@@ -329,9 +329,10 @@ class Report:
 
     @property
     def text(self) -> ReportText:
-        """Its words.
+        """The report's words, from which its text, its Markdown and its screens are made.
 
-        :meta private:"""
+        :meta private:
+        """
         result = self.result
         remarks = (*result.remarks, *(() if self._judged is None else self._judged.remarks))
         name = self.request.file.name
@@ -345,6 +346,7 @@ class Report:
         return describe_new_rows(judged.result, judged.version, judged.history)
 
     def _edit(self) -> EditText | None:
+        """Return the words about the comparison with the base, or None if there was no comparison."""
         comparison = self.result.comparison
         if comparison is None:
             return None

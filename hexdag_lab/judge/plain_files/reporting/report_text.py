@@ -104,6 +104,7 @@ class ReportText(NamedTuple):
         return [finding for finding in self.having(state) if not finding.is_about_later_use]
 
     def _answer(self, score: MainScore) -> str:
+        """Return the report's headline, such as "Your score holds", from the most serious finding."""
         failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
         if failed == {"your_number"}:  # as with weights, which are no mistake
             return "Your score could not be reproduced"
@@ -124,6 +125,7 @@ class ReportText(NamedTuple):
         return "Your score holds"
 
     def _spell_score(self, score: MainScore) -> str:
+        """Return the metric, its value, its number of rows and its interval as one phrase."""
         of_score = [finding for finding in self.findings if not finding.is_of_other_score]
         is_held_out = all(finding.state == "passed" for finding in of_score if finding.check == "held_out")
         rows = "test row" if is_held_out and score.cost is None else "row"
@@ -215,7 +217,7 @@ class ReportText(NamedTuple):
         return lines
 
     def _doubt_few_rows(self) -> str:
-        """After an edit, the changed rows say so."""
+        """Return a warning if a prompt's score has too few rows. After an edit, the changed rows say so instead."""
         score = self.score
         if score is None or score.cost is None or score.rows >= MIN_TELLING_ROWS or self.edit is not None:
             return ""
@@ -373,7 +375,7 @@ def spell_advice(finding: Finding, reader: Reader) -> str:
 
 
 def _spell_not_run(findings: Sequence[Finding], reason: str, reader: Reader) -> str:
-    """A single check says what it would have looked for; of several, their ids do."""
+    """Return one line for the checks that did not run for the same reason, with their ids and advice."""
     ids = ", ".join(dict.fromkeys(finding.check for finding in findings))
     advice = dict.fromkeys(filter(None, (spell_advice(finding, reader) for finding in findings)))
     text = spell_finding(findings[0], reader)

@@ -44,6 +44,7 @@ def check_before_study(
 
 
 def _last_edit(comparison: BaseComparison | None) -> LastEdit | None:
+    """Return the verdict and the two scores of a comparison, in the short form that a study shows."""
     if comparison is None:
         return None
     evidence = comparison.evidence

@@ -216,6 +216,7 @@ class TrueLabels(NamedTuple):
         return any(map(self._are_in_table, _tables_in(value, DEPTH, set())))
 
     def _are_in_table(self, table: Any) -> bool:
+        """Whether a table seems to have the labels: by their values, in any order, or by their column's name."""
         if any(columns_like(table, vector) for vector in self.vectors):
             return True
         everything = max(self.vectors, key=len)
@@ -247,6 +248,7 @@ def _have_same_values(column: Array, labels: Array) -> bool:
 
 
 def _tables_in(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:
+    """Yield the tables in a value and in its items and attributes, down to `depth`."""
     if id(value) in seen or isinstance(value, str | bytes | FunctionType):
         return
     if isinstance(value, ModuleType) and is_library_file(getattr(value, "__file__", None) or "<frozen "):
@@ -283,7 +285,7 @@ def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> 
 
 
 def _parts_of_one_type(table: Any) -> list[Any]:
-    """As one array, a frame with numbers and booleans would have a Python object for each cell."""
+    """Split a frame of mixed types into its columns. As one array, it would have a Python object for each cell."""
     if not hasattr(table, "select_dtypes") or table.dtypes.nunique() <= 1:
         return [table]
     return [column for _, column in table.items()]

@@ -198,6 +198,7 @@ def _try(metric: MetricFunction, labels: Array, predictions: Array) -> float | N
 
 
 def _may_be_scored(value: Any) -> bool:
+    """Whether a value has the shape and type of labels or predictions."""
     if isinstance(value, range):
         return False
     if isinstance(value, list | tuple):
@@ -212,6 +213,7 @@ def _may_be_scored(value: Any) -> bool:
 
 
 def _shaped_like(sample: Any, array: Array) -> Any:
+    """Convert an array to the type of `sample`: a list, series, frame, tensor or array."""
     if isinstance(sample, list | tuple):
         return array.tolist()
     if isinstance(sample, pd.Series):

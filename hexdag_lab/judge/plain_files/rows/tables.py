@@ -72,6 +72,7 @@ def rows_in(value: Any) -> Iterator[Any]:
 
 
 def _as_table(value: Any) -> Any:
+    """Return the rows of a long list or dict as a table, or None if they form none."""
     if not isinstance(value, dict | list | tuple) or len(value) < MIN_LIST_ROWS:
         return None
     rows = list(value.values() if isinstance(value, dict) else value)
@@ -93,6 +94,7 @@ def has_table(value: Any) -> bool:
 
 
 def _members(value: Any) -> Mapping[Any, Any]:
+    """Return the items or attributes in which to look for tables. Code, estimators and plots have none."""
     if isinstance(value, dict):
         return value
     if isinstance(value, list | tuple):

@@ -86,6 +86,7 @@ class InTime(CVStrategy):
         return self._windows(holdout, len(holdout.train) // 3, 1)
 
     def _windows(self, holdout: Fold, rows: int, count: int) -> list[Fold]:
+        """Return up to `count` folds, each of which scores the window of about `rows` rows before the last one."""
         folds: list[Fold] = []
         end = self.start_of(holdout.scored)
         while len(folds) < count:
@@ -196,6 +197,7 @@ def as_times(column: Any) -> Array | None:
 
 
 def _parse_dates(values: pd.Series) -> pd.Series | None:
+    """Return texts as dates in UTC, or None if they are no dates."""
     if values.empty or not _DATE.match(str(values.iloc[0])):
         return None
     texts = values.astype(str).str.replace(_ZONE_NAME, "", regex=True)

@@ -56,7 +56,7 @@ def _method_of(statement: ast.stmt) -> str:
 
 
 def _arguments(nodes: Mapping[str, ast.FunctionDef]) -> str:
-    """Guess them from the nodes: the first that looks like a score, and those before it that do not load."""
+    """Guess the arguments of `run.improve`: the first node that looks like a score, and its non-loading inputs."""
     if not nodes:
         return '"score", may_change=["model"]'
     inputs = {name: [arg.arg for arg in node.args.args if arg.arg in nodes] for name, node in nodes.items()}

@@ -36,6 +36,7 @@ def files_of_programs(texts: Iterable[str], directory: Path) -> list[Path]:
 
 
 def _commands(text: str) -> Iterator[str]:
+    """Yield the code of each call or shell command that starts another program."""
     if not re.search(r"subprocess|system|popen|[!%]", text):
         return
     with suppress(SyntaxError, ValueError, RecursionError):

@@ -65,11 +65,12 @@ def file_request(
 
 
 def _above(texts: dict[int, str], running: RunningCell) -> dict[int, str]:
-    """The newer half of a pair may have the running cell at another position."""
+    """Return the cells above the running one, found by its text, since the newer file of a pair may have moved it."""
     return dict(takewhile(lambda cell: cell[1].strip() != running.text.strip(), texts.items()))
 
 
 def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
+    """Parse a cell number or range, such as 7 or "6-7", into its first and last number."""
     if cells is None:
         return None
     text = f"{min(cells)}-{max(cells)}" if isinstance(cells, tuple | list | range) and cells else str(cells)
@@ -83,7 +84,7 @@ def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
 
 
 def _directory(path: Path, source: PlainFile, package: str) -> Path:
-    """Cells run in their file's folder. A script runs here instead if it names a path that exists only from here."""
+    """Return the folder to run in: the file's, or for a script the present one if a path exists only from there."""
     if is_notebook(path.name):
         return path.parent
     usual = path.parent

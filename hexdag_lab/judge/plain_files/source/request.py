@@ -87,7 +87,7 @@ def _texts(argument: str, given: object) -> tuple[str, ...]:
 
 
 def _changeable_path(file: Path, name: str) -> str:
-    """A path counts from the file's folder, or else from here, as a shell completes it."""
+    """Return a changeable file's path from the file's folder. It may also be given from the working directory."""
     given = Path(name).expanduser()
     path = next((path.resolve() for path in (file.parent / given, given) if path.exists()), None)
     fix = f"name {file.name}, or the .py file of a module that it imports"

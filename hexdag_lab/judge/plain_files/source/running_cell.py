@@ -123,7 +123,7 @@ def wait_until_saved(cell: RunningCell) -> str:
 
 
 def _wait_for_run_all(cell: RunningCell, history: list[str]) -> str:
-    """*Run all* can get here before the save that it has started, and the user's edit may be in any cell above."""
+    """Wait for the save that *Run all* has started. Return a warning if an edit above is still unsaved, else ""."""
     since_last_call = list(takewhile(lambda text: not _OUR_CALL.search(text), reversed(history)))[::-1]
     began = time.monotonic()
     while (path := _saved_file(cell)) is not None and is_notebook(path.name):

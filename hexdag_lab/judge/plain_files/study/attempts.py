@@ -20,7 +20,7 @@ def enter_attempt(sandbox: Sandbox | None, confined: Confined, code: str) -> Non
 
 
 def seed_of(confined: Confined) -> int | None:
-    """Each fresh fit has other seeds, as each of the owner's runs has.
+    """Return the seed of a fresh fit, or None for the pinned seeds. Fits differ, as the owner's own runs do.
 
     The control's second run keeps the pinned ones: two other seeds may agree by chance, which would blame the sandbox.
     """

@@ -152,6 +152,7 @@ def whole_file(runs: ChangeRuns) -> Iterator[Finding]:
 
 
 def _describe_failure(failure: Result) -> Finding:
+    """Convert a failure in the run of the whole changed file into a finding at its line."""
     error = str(failure["error"])[:MAX_TEXT_LENGTH]
     if failure["is_of_sandbox"]:
         text = f"Code that cannot run in the sandbox is not checked: {error}"

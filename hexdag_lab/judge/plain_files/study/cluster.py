@@ -78,6 +78,7 @@ def _too_small(workers: list[Worker], needed: int) -> str:
 
 
 def _check_memory(workers: list[Worker], needed: int, start: str) -> tuple[Finding, ...]:
+    """Return a remark if some workers have too little memory. If all have, log a warning instead."""
     small = _too_small(workers, needed)
     if not small:
         return ()

@@ -166,7 +166,7 @@ class Driver:
         return checked
 
     def _with_limit(self, planned: PlannedPrompt) -> FilePlan:
-        """The verdict on the user's last edit may have taken a part of the limit."""
+        """Return the plan with its cost limit, less what the verdict on the user's last edit has spent."""
         from .prompt_opening import with_limit  # pandas takes a while to load
 
         if self.options.cost is None:
@@ -231,6 +231,8 @@ class Driver:
         return study
 
     def _open_on(self, lab: Lab, run: Run, request: FileRequest, prepared: PreparedFile) -> Study:
+        """Open the study in this lab. If the sandbox refuses, ask whether to go on without it."""
+
         def open_with(options: StudyOptions) -> Study:
             with self._screen.starting("Running your unchanged code as a control"):
                 return open_file_study(lab, run, request, prepared, options, is_shown=self._screen.shows_study)

@@ -79,6 +79,7 @@ class FileExperiment:
         self._loaded: set[str] = set()
 
     def _predict(self, start: Start, fit: DealtFit, number: int = 0) -> Predicted:
+        """Run the changed code for one fit and return its predictions. Raise if it has changed the user's metric."""
         seed = None if self._seed is None else self._seed + number
         replay = ProgramReplay(self._program, self._code, start, fit, self._root, seed)
         predicted = replay.predict()

@@ -108,7 +108,7 @@ def _routes_of(requests: list[MissingRequest]) -> tuple[ModelRoute, ...]:
 
 
 def _calls_for(program: PromptProgram, halves: Halves, routes: tuple[ModelRoute, ...], models: Models) -> StudyCalls:
-    """The run of a file makes no call itself, so its figures come from the file's own pass."""
+    """Return the numbers and costs of the study's calls, from the file's own pass, since its run makes none."""
     of_open, of_hidden = (cost_of_rows(program.scored, half, models) for half in halves)
     hidden_cost = Fraction(of_hidden.dollars or 0).limit_denominator(10**9)
     receipts = (call.receipt_at(models) for call in program.scored.calls if not call.has_failed)

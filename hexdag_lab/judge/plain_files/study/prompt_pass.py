@@ -176,7 +176,7 @@ class HalfPass:
     def _run_and_send(
         self, stand_ins: Sequence[RecordedCall], to_send: Container[int]
     ) -> tuple[_EndedRun, list[RecordedCall]]:
-        """The queue has both halves, or a row could take the stand-in of another that has the same words."""
+        """Replay both halves, so that equal requests are not mixed up, and really send the calls in `to_send`."""
         queue = self._queue(stand_ins)
         tracer = ValueTracer(CodeSites(), self._max_rows)
         handles: dict[int, _RecordingHandle] = {}
@@ -212,6 +212,7 @@ class HalfPass:
             self._run(tracer, recorder)
 
     def _read(self, ended: _EndedRun) -> ScoredPass:
+        """Read the score from a finished run. Raise if it has none, has a mistake, or has another grader."""
         run, tracer, output = ended
         seeded = generator_states().seeded
         file = TracedFile(run.file.name, tracer, output, self._max_rows, self._replay, run.locate, run.place_of, seeded)
@@ -244,7 +245,7 @@ def _handle_for(request: ModelRequest, call: RecordedCall | None) -> CallHandle:
 
 
 def _describe_failure(run: TracedRun) -> str:
-    """The message of an error may quote a row of the other half, so only its class is told."""
+    """Say why the run has no score. Only an error's class is named, as its message may quote a hidden row."""
     if not run.failed:
         return f"{run.file.name} no longer computes its score with this prompt"
     index = (run.failures() or list(run.failed))[0]

@@ -73,7 +73,7 @@ def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidyi
 def _with_copies(
     program: FileProgram, statements: Sequence[CellStatement], copies: Mapping[int, int], tidying: Tidying
 ) -> FileProgram:
-    """The copy of the original block takes its place: its scores count, and the run goes on to the copied score."""
+    """Return the program in which the copied block's scores count, and which runs on to the copied score."""
     originals = [index for index in range(len(statements)) if index not in copies]
     last = originals[len(originals) - program.later - 1]  # it ends the cell of the original score
     end = max([last, *(copy for copy, original in copies.items() if original <= last)]) + 1
@@ -105,6 +105,7 @@ def _shape(statement: ast.stmt) -> str:
 
 
 def _rename_route(route: CallRoute, tidying: Tidying) -> CallRoute:
+    """Return the route to a metric call with the names, keys and positions that the tidied code has."""
     calls = (re.sub(r"(?<![\w.])\w+", lambda word: tidying.names.get(word[0], word[0]), call) for call in route.calls)
     names = dict(tidying.keys)
     numbers: dict[float, float] = {}

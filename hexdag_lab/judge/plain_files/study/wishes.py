@@ -43,6 +43,7 @@ def _is_built_in(agent: Agent | str) -> bool:
 
 
 def _cost_of_inputs(plan: FilePlan) -> Iterator[Finding]:
+    """Yield a remark on why the built-in agents keep the model's inputs, if they must."""
     if not plan.keep_inputs:
         return
     cost = "They add no features, which may cost much of the gain"

@@ -70,6 +70,7 @@ class BaseSplitRun:
         return results
 
     def _make_job(self) -> VersionJob | None:
+        """Return the job that runs the file on the split of its base, or None if that split cannot be imposed."""
         match = self._match
         job = self._job._replace(known=None, folds=0)
         if match.rule != GIVEN:

@@ -106,6 +106,7 @@ def _likeliest(aspect: Aspect, side: _VersionLines, other: _VersionLines) -> _Su
 
 
 def _for_rows(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine], float]:
+    """Return a function that rates how likely a line is to have changed the test rows."""
     # A split that gives the same rows as before is innocent, however it is written.
     known = {rows for _, rows in other.facts.cuts}
     cuts = [key for key, rows in side.facts.cuts if rows not in known]
@@ -129,6 +130,7 @@ def _for_rows(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine],
 
 
 def _for_labels(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine], float]:
+    """Return a function that rates how likely a line is to have changed the labels."""
     names = set(side.facts.label_names)
     sources = _sources([line for line in side.lines if "split" not in line.text], names)
 
@@ -144,6 +146,7 @@ def _for_labels(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine
 
 
 def _for_metric(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine], float]:
+    """Return a function that rates how likely a line is to have changed the metric."""
     facts = side.facts
     own = _sources(side.lines, {facts.own_metric} - {""})
     options = _sources(side.lines, {name for line in side.lines if line.key in facts.scoring for name in line.uses})
@@ -216,6 +219,7 @@ def _walk(node: ast.AST, function: str) -> Iterator[tuple[ast.stmt, str]]:
 
 
 def _describe(statement: ast.stmt, place: Place, function: str) -> CodeLine:
+    """Return a statement's place and text, and the names that it assigns and reads."""
     parts = [part for top in header_of(statement) for part in ast.walk(top)]
     stored = [part for part in parts if isinstance(getattr(part, "ctx", None), ast.Store)]
     makes = {name for part in stored for name in _names_of_target(part)}
@@ -230,7 +234,7 @@ def _describe(statement: ast.stmt, place: Place, function: str) -> CodeLine:
 
 
 def _names_of_target(target: ast.AST) -> list[str]:
-    """`df["price"] = …` makes a column, and leaves the rest of its table alone."""
+    """Return the names that a target assigns. `df["price"] = …` assigns the column, and not its table."""
     match target:
         case ast.Subscript(
             slice=ast.Constant(value=str(column)) | ast.Tuple(elts=[_, ast.Constant(value=str(column))])

@@ -59,6 +59,7 @@ class EditComparison:
         return fails_newly(old.failed, [*self._pair.failed_of_file(), *self._failed_probes])
 
     def _compare(self) -> BaseComparison:
+        """Run both versions, rule out mistakes and leaks, and judge the edit, or raise `Unchecked`."""
         pair = self._pair
         pair.run_both()
         self._report(f"Comparing with {pair.old.code.name}")
@@ -99,6 +100,7 @@ class EditComparison:
         return replace(comparison, keep_reason="same")
 
     def _judge(self) -> BaseComparison:
+        """Require that the probes pass, then apply the verdict rule and add the reason to keep the edit or not."""
         paired = self._pair.paired_predictions()
         self._require_passed_probes(paired.scorer, self._pair.pair_test_rows(), self._first.places)
         self._require_saved_score()
@@ -125,6 +127,7 @@ class EditComparison:
     # -- what must hold
 
     def _require_no_mistake(self) -> None:
+        """Raise `Unchecked` if the file or its base has a mistake that spoils its score."""
         pair = self._pair
         of_base, of_file = pair.mistakes()
         if of_file:
@@ -166,6 +169,7 @@ class EditComparison:
                 raise Unchecked(f"Below the score, {error}. Fix that for a verdict.")
 
     def _look_for_exposure_of_base(self) -> None:
+        """If a probe has found a leak in the base, probe the file too, to see whether the edit has removed it."""
         _, new = self._pair.sides()
         of_base, of_file = self._pair.mistakes()
         exposure = next((finding for finding in of_base if finding.check in EXPOSED_BY), None)
@@ -200,7 +204,7 @@ class EditComparison:
         raise Unchecked(str(failure))
 
     def _require_saved_score(self) -> None:
-        """If the base saves another model too, the probe has nothing to compare, but the plan knows."""
+        """Raise `Unchecked` if the file saves another model than it scores. No probe sees it if the base does too."""
         for finding in self._pair.present.findings_of_plan("saved_model"):
             if finding.effect == "leak":
                 raise Unchecked(str(finding))
@@ -208,6 +212,7 @@ class EditComparison:
     # -- the folds
 
     def _pair_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
+        """Return both versions' predictions on the same folds of the training rows, or None if there are none."""
         if self._planned is None or not self._pair.may_pair_folds:
             return None
         self._report("Scoring both on folds of the training rows")

@@ -70,7 +70,7 @@ def judge_with_library(paired: PairedPredictions) -> EditVerdict:
 
 
 def _stay_unconfined(_scratch: Path) -> None:
-    """No code of the user's runs in that process."""
+    """Leave the process unconfined, since no code of the user's runs in it."""
 
 
 def send_judgement(send: Sender, _isolation: Any, _recorded: Any, _variant: Any, paired: PairedPredictions) -> None:
@@ -81,6 +81,7 @@ def send_judgement(send: Sender, _isolation: Any, _recorded: Any, _variant: Any,
 def _scores(
     paired: PairedPredictions, before: PredictedRows, after: PredictedRows, *, is_mean_of_folds: bool
 ) -> PairedScores:
+    """Score each fit of both versions with the same metric, weights and groups."""
     metric = paired.scorer.load()
     # An edit may drop the column that shows the groups, but the rows still belong together.
     groups = next((rows.groups for rows in (after, before) if len(rows.groups)), None)

@@ -89,7 +89,7 @@ class RowMatch(NamedTuple):
         return Fold(*(rows[rows >= 0] for rows in sides))
 
     def _may_train(self, added: RowNumbers, fold: Fold) -> RowNumbers:
-        """A new row must be neither later than a held-out one, nor of its group."""
+        """Return the added rows that may train in a fold: not later than a held-out row, nor of its group."""
         held_out = np.concatenate([fold.validation, fold.scored])
         times, groups = self.new.times, self.new.groups
         if len(times):
@@ -199,6 +199,7 @@ def _are_same(old: SplitRecord, new: SplitRecord) -> bool:
 
 
 def _has_same_rule(old: ScoredRun, new: ScoredRun) -> bool:
+    """Whether both versions split their rows by the same rule, and hold out about the same number or share."""
     if old.split_rule == GIVEN:  # a filter of the test table leaves no split that could be followed
         return new.split_rule in (GIVEN, "")
     if not old.split_rule or old.split_rule != new.split_rule or len(old.split.sizes) != len(new.split.sizes):
@@ -211,7 +212,7 @@ def _has_same_rule(old: ScoredRun, new: ScoredRun) -> bool:
 
 
 def _find_places(old: SplitRecord, new: SplitRecord) -> RowNumbers | None:
-    """Rows are known by what was read of them, and where."""
+    """Return each old row's position among the new rows, by what was read and where; None if too few match."""
     options = [_places_by(*(combined([side.hashes, side.positions.astype(np.uint64)]) for side in (old, new)))]
     if len(pd.unique(old.hashes)) >= MIN_DISTINCT_SHARE * len(old.hashes):  # a query may skip rows
         options.append(_places_by(old.hashes, new.hashes))
@@ -235,7 +236,7 @@ def _unique(keys: Array) -> Array:
 
 
 def _with_rows(train: RowNumbers, added: RowNumbers) -> RowNumbers:
-    """A model may depend on the order of its rows, so the new ones are sorted or shuffled as the others are."""
+    """Add rows to the training rows, sorted or shuffled as these are, since a model may depend on their order."""
     if (np.diff(train) > 0).all():
         return np.sort(np.concatenate([train, added]))
     places = np.random.Generator(np.random.PCG64(0)).integers(len(train) + 1, size=len(added))

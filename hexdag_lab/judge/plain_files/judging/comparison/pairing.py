@@ -81,7 +81,7 @@ def _recode(before: PredictedRows, after: PredictedRows) -> PredictedRows | None
 
 
 def _has_probabilities(rows: PredictedRows) -> bool:
-    """Predicted classes may be floats too, but then each is one of the labels."""
+    """Whether the predictions are floats other than classes. A predicted class would be one of the labels."""
     if rows.fits.dtype.kind != "f":
         return False
     return not (rows.fits.size and np.isin(rows.fits, rows.labels).all())

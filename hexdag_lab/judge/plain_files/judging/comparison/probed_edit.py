@@ -121,6 +121,8 @@ def probe_edit(edit: MeasuredEdit, base: BaseCode, reruns: Reruns) -> Finding | 
 def _send_failure(
     send: Sender, isolation: Isolation, recorded: RecordedRun, file: Variant, base: Variant, edit: MeasuredEdit
 ) -> None:
+    """Run the probes on an edit in this process, and send the resulting finding, if any, as JSON."""
+
     def of_file() -> DisturbedRuns | None:
         if edit.places is None or not edit.is_first_score:
             return disturbed_runs(isolation, recorded, file, edit.job)
@@ -136,6 +138,7 @@ def not_seen_gone(finding: Finding) -> Finding:
 
 
 def _first_failure(change: _ProbedEdit) -> Finding | None:
+    """Return the first probe that fails, else one that could not run. If the base leaks, test only that leak."""
     if (exposure := change.exposure_of_base) is not None:
         is_stable = is_stable_under(change, EXPOSED_BY[exposure.check])
         if is_stable is None:
@@ -185,6 +188,7 @@ class _ProbedEdit:
         return gain_of(self._edit.scorer, self._labels, before, after)
 
     def predict(self, disturbance: Disturbance) -> Iterator[DisturbedPredictions]:
+        """Yield the file's predictions with its test rows reordered, or with its later rows changed."""
         if disturbance not in self._edit.disturbances or (runs := self._of_file()) is None:
             return
         if disturbance == "row_order":
@@ -208,7 +212,7 @@ class _ProbedEdit:
         return None
 
     def _is_repeatable(self, runs: DisturbedRuns) -> bool:
-        """If no two runs agree, a difference proves nothing."""
+        """Whether an undisturbed run predicts as before. If not, a difference proves nothing."""
         again = runs.undisturbed()
         return again is not None and agree(self._edit.new.test.fits[0], [again.predictions])
 
@@ -223,7 +227,7 @@ class _ProbedEdit:
             yield run._replace(of_base=self._reordered_base())
 
     def _reordered_base(self) -> Array | None:
-        """The base may depend on the order too. If it does not, it may have its rows or classes in another form."""
+        """Return the base's predictions with reordered test rows, in a form comparable with the file's, or None."""
         scored = None if self._base is None else self._base.reordered()
         if scored is None:
             return None

@@ -122,6 +122,7 @@ class PromptEdit:
         return None
 
     def _compare(self, base: BaseCode, allowance: CallAllowance | None) -> _JudgedPrompt:
+        """Run the base on its recorded answers, and judge the edit, or say why it stays unchecked."""
         new = self._new
 
         def unchecked(old: ScoredPass | None, why: str) -> BaseComparison:
@@ -166,7 +167,7 @@ class PromptEdit:
             return _JudgedPrompt(unchecked(old, f"The difference has no interval: {error}."), True)
 
     def _until_next_check(self, comparison: BaseComparison) -> _JudgedPrompt:
-        """The server or the limit may be another by then, so that check runs although the file has not changed."""
+        """Return a result that is not reused, since the server or the limit may be another at the next check."""
         self._checked.sources = None
         return _JudgedPrompt(comparison, None)
 
@@ -176,6 +177,7 @@ class PromptEdit:
         return RowChanges(before=before, after=cost_of(self._new.paid_calls(), models))
 
     def _judge(self, base: BaseCode, old: ScoredPass, paired: PairedRows) -> BaseComparison:
+        """Apply the verdict rule to the paired rows of both versions, and return the evidence."""
         new = self._new
         groups = group_rows([paired.before, paired.after])
         judgement = judge_passes(old, new, paired, uses=self._uses, only_seeds=self._differs_only_in_seeds(base))
@@ -253,7 +255,7 @@ def _have_sure_rows(old: ScoredPass, new: ScoredPass) -> bool:
 
 
 def _have_sure_labels(old: ScoredPass, new: ScoredPass) -> bool:
-    """Other answers may have led the guess to another column."""
+    """Whether both passes surely have their labels from the same column. Other answers can mislead our guess."""
     if all(side.has_named_rows and side.has_named_labels for side in (old, new)):
         return True
     return old.label_keys is not None and old.label_keys == new.label_keys
@@ -278,7 +280,7 @@ def _explain_left_out(left_out: int, count: int) -> str:
 
 
 def _allow_for_unseen_rows(judgement: EditVerdict, old: ScoredPass, new: ScoredPass, paired: PairedRows) -> EditVerdict:
-    """Another model may do worse than the few rows that differ can show, so the interval has a least width."""
+    """Widen the interval if few rows differ, since another model may do worse than these can show."""
     requests = [{call.digest for call in side.own_calls()} for side in (old, new)]
     pairs = list(zip(paired.before, paired.after, strict=True))
     differing = sum(before.mark != after.mark for before, after in pairs)

@@ -34,6 +34,7 @@ def compare_with_first(
 
 
 def _compare(pair: PairedVersions, looks: int) -> BaseComparison:
+    """Run both versions, and judge the sum of the edits between them on the test rows alone."""
     pair.run_both()
     if pair.predict_alike():
         return pair.result("unclear", SAME_PREDICTIONS, interval=(0.0, 0.0))

@@ -80,7 +80,7 @@ class PresentVersion(NamedTuple):
 
     @property
     def plan_with_folds(self) -> PlannedFile | None:
-        """None if it fits no study, or if all its rows are test rows, so that none is left for further folds."""
+        """The study's plan; None if the file fits none, or all its rows are test rows and none is left for folds."""
         study = self.checked.study
         if not isinstance(study, PlannedFile) or study.plan.is_cross_validated:
             return None
@@ -183,6 +183,7 @@ class PairedVersions:
         return self.sides()
 
     def _try_base_split(self) -> None:
+        """If the edit drops or adds rows, run it on the base's split, and use that run if it is a fair comparison."""
         old, new = self.sides()
         match = None if any(self.mistakes()) else match_rows(old, new)
         if match is None:
@@ -269,7 +270,7 @@ class PairedVersions:
         return compare_metrics(old, new, before) or before
 
     def require_same_evaluation(self) -> None:
-        """If the edit loses rows that it may not, the reason says how it scores on the base's split."""
+        """Raise `Unchecked` if the versions evaluate differently. For lost rows, give the score on the base's split."""
         before = self._pair_evaluations()
         if self._other_rows is not None and isinstance(before, OtherEvaluation) and before.aspect == "rows":
             with suppress(Refused):  # the plain reason below will do
@@ -277,6 +278,7 @@ class PairedVersions:
         self.pair_test_rows()
 
     def _refuse_other_rows(self, change: OtherEvaluation, run: BaseSplitRun) -> None:
+        """Raise `Unchecked` with both scores on the base's split, if they can be computed."""
         if run.results is None:
             return
         old = self.old.until(Stage.RUN if len(self.sides()[0].test.fits) else Stage.PROBED)
@@ -310,7 +312,7 @@ class PairedVersions:
 
     @property
     def may_pair_folds(self) -> bool:
-        """Folds of other rows are other folds, unless the file runs on those of the base."""
+        """Whether both versions have the same folds: they have the same rows, or the file runs on the base's folds."""
         return self._other_rows is None or (self.on_base_split is not None and bool(self.new.job.folds))
 
     def pair_folds(self) -> RowPair | None:
@@ -414,7 +416,7 @@ class PairedVersions:
         return len(old.test.labels) == len(new.test.labels) and new.has_same_predictions(self.present.first.scored)
 
     def _doubt_unprobed(self, judgement: EditVerdict) -> tuple[HoldoutVerdict, str]:
-        """A leak only makes a score look better, so it cannot be why its version loses."""
+        """Return the verdict and its reason, but "unchecked" if the winner could not be probed for leaks."""
         old, new = self.sides()
         if judgement.verdict == "better" and new.unprobed:
             return "unchecked", f"A leak cannot be ruled out in your file, because {new.unprobed}."

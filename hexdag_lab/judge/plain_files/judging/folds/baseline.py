@@ -87,7 +87,7 @@ class BaselineRun(ProgramReplay):
         self.seconds = (dealt - began, ended - dealt)
 
     def release(self) -> None:
-        """Also free the variables at the score."""
+        """Free the run's memory, including the variables at the score."""
         super().release()
         self.variables = {}
 

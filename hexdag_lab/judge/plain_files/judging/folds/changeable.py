@@ -59,6 +59,7 @@ class ChangeableCode:
     # -- what must stay
 
     def _frozen_code(self) -> Iterator[FrozenBody]:
+        """Yield the code that must not change: the metric, what makes the table, and parts above the split."""
         first = self._first
         if first.own_metric is not None:
             file, name = first.own_metric
@@ -70,7 +71,7 @@ class ChangeableCode:
             yield from self._above_split()
 
     def _above_split(self) -> Iterator[FrozenBody]:
-        """This code has the true labels."""
+        """Yield the code that runs above the split. It must not change, because it has the true labels."""
         first = self._first
         why = "it runs above the split"
         for file, name in sorted(first.functions_between(0, self._moment.clock) - self._running()):
@@ -108,6 +109,7 @@ class ChangeableCode:
         return first.model if first.is_nested else first.splitter.last_statement + 1
 
     def _changeable_statements(self) -> list[int]:
+        """Return the indexes of the statements that agents may change."""
         first = self._first
         earliest = self._earliest()
         below = list(range(earliest, first.end))
@@ -120,6 +122,7 @@ class ChangeableCode:
         return [index for index in indexes if index >= first.model or not self._has_secret(index)]
 
     def _is_open_above(self, index: int) -> bool:
+        """Whether a statement above the changeable part may change too, as a function or setting that it uses."""
         node = self._bodies[""][index]
         if isinstance(node, Function | ast.ClassDef):
             is_open = self._start.names is None or node.name in self._start.open_code
@@ -157,6 +160,7 @@ class ChangeableCode:
                 yield path
 
     def _keep_to_request(self) -> None:
+        """Narrow the changeable code to what the user has allowed. Refuse a file that cannot change."""
         request = self._first.request
         if request.may_change is None:
             self.files = {} if request.cells else self.files
@@ -174,6 +178,7 @@ class ChangeableCode:
             self.texts = {}
 
     def _texts(self, indexes: Iterable[int]) -> dict[int, str]:
+        """Return the texts of the cells, or a script's blocks, that have these statements, by their number."""
         statements = self._first.statements
         if is_notebook(self._file.name):
             return {statements[index].cell: self._file.texts[statements[index].cell] for index in indexes}
@@ -186,7 +191,7 @@ class ChangeableCode:
         return dict(sorted(texts.items()))
 
     def _blocks(self, indexes: list[int], cut: int | None) -> list[list[int]]:
-        """Statements form a block if only comments stand between them, and they are indented alike."""
+        """Group statements into blocks, in which they are indented alike and only comments stand between them."""
         statements = self._first.statements
         lines = lines_of(self._file.texts[1])
         blocks: list[list[int]] = []

@@ -78,6 +78,7 @@ class ColumnRoles:
         self._check_hidden()
 
     def _read_columns(self) -> dict[str, _SampledColumn]:
+        """Return each column of the tables by name, with its values in a sample of the training rows."""
         point = self._chosen.point
         train = self._splitter.holdout.train
         sample = np.unique(np.linspace(0, len(train) - 1, MAX_ROWS).astype(int))
@@ -118,6 +119,7 @@ class ColumnRoles:
         return Refused(f"the table has no column {name!r} to {action}", rule="may-change", fix=fix)
 
     def _sort(self) -> None:
+        """Find out by trial runs which columns the model does not use, and which of them give the label away."""
         baseline, chosen = self._baseline, self._chosen
         names = [name for name in self._columns if name not in self._labels]
         fit = chosen.run.fit._replace(labels=chosen.predicted.labels)
@@ -159,6 +161,7 @@ class ColumnRoles:
         return self._tells(name) if is_known is None else not is_known
 
     def _tells(self, name: str) -> bool:
+        """Whether this column alone explains so much of the label that it may give it away."""
         column = self._columns[name]
         values = column.values
         order = self._splitter.cv_strategy

@@ -70,6 +70,7 @@ class LabelLayout(NamedTuple):
         return [ColumnPatch(hidden.path, hidden.column, self._values(hidden, label_sources)) for hidden in self.columns]
 
     def _values(self, hidden: HiddenColumn, label_sources: RowNumbers) -> Array:
+        """Return a hidden column's values, with each row showing the value of its label source."""
         if hidden.rows is None:
             is_true = (label_sources == np.arange(len(label_sources))).all()
             return hidden.values if is_true else np.random.Generator(np.random.PCG64()).permutation(hidden.values)
@@ -155,6 +156,7 @@ class LabelFinder:
         return [path for path, table in tables.items() if self._has_true_labels(path, table)]
 
     def _has_true_labels(self, path: ValuePath, table: Any) -> bool:
+        """Whether a table still has the true labels of the scored rows."""
         for rows, is_sure in self._row_matches(path, table):
             is_scored = np.isin(rows, self._scored)
             if is_scored.sum() < MIN_MATCHED_SHARE * len(self._scored):  # a few duplicates among other rows
@@ -200,7 +202,7 @@ class LabelFinder:
 
     @cached_property
     def _known_ids(self) -> list[pd.Index]:
-        """Labels that never repeat are no ids, since they would match themselves in any order."""
+        """The ids in the split's tables, except unique labels, which would match themselves in any order."""
         whole = (table for table in self._tables if length(table) == len(self._labels))
         all_ids = (ids for table in whole for ids in _ids_in(table))
         return [ids for ids in all_ids if not columns_like(ids.to_numpy(), self._labels)]
@@ -229,6 +231,7 @@ class LabelFinder:
         return _match(_refine(keys, self._shared_hashes(frame, of_labels=True)))
 
     def _label_columns(self, table: Any, rows: RowNumbers, *, sure_only: bool = False) -> list[int | None]:
+        """Return the columns that have the labels of `rows`. `[None]` means that the whole table does."""
         matched = np.flatnonzero(rows >= 0)
         if len(matched) < MIN_MATCHED_ROWS or hasattr(table, "toarray"):
             return []

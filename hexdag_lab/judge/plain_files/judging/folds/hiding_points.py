@@ -137,6 +137,7 @@ class HidingPoints:
         yield from reversed(variants) if is_deduplicated else variants
 
     def _without_dropped_rows(self, point: HidingPoint) -> HidingPoint | None:
+        """Return this hiding point without the table's rows that never reach the split, if it still works."""
         reads = dict(point.start.reads)
         keys = {hidden.path[0] for hidden in point.layout.columns}
         for path, rows in point.layout.rows.items():
@@ -166,7 +167,7 @@ class HidingPoints:
                 yield point._replace(is_complete=False)
 
     def _without_rows(self, read: SeenResult) -> SeenResult:
-        """The user's function may compute the labels from this table, and changed code could do so too."""
+        """Empty a read's long tables without labels, from which changed code could compute the labels again."""
         value = read.value.view()
         for path, table in list(tables_in(value)):
             if length(table) >= len(self._splitter.holdout.scored) and not self.finder.locate({path: table}).columns:
@@ -174,6 +175,7 @@ class HidingPoints:
         return read._replace(value=PickledValue.of(value))
 
     def _with_table(self, start: Start, candidates: list[SeenResult]) -> HidingPoint | None:
+        """Return a hiding point in the first of these reads that has the labels, if all can be hidden there."""
         rows = max(MIN_OPAQUE_ROWS, len(self._splitter.holdout.scored))
         reads = {key: read for key, read in start.reads.items() if not has_opaque_rows(read.value.view(), rows)}
         start = start._replace(reads=reads)
@@ -279,6 +281,7 @@ class HidingPoints:
 
 
 def _index_reads(results: Iterable[SeenResult]) -> dict[ReadKey, RecordedRead]:
+    """Return the recorded reads by their key, each with the number of times that the file makes it."""
     reads: dict[ReadKey, RecordedRead] = {}
     for result in results:
         opened = Path(result.source).name if result.is_opened else ""

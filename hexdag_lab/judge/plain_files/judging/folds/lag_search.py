@@ -110,7 +110,7 @@ class LagSearch:
         self._candidates = unaffected
 
     def _farthest_label_sources(self, period: int) -> RowNumbers:
-        """From a period on, each row shows the training label that is farthest from its own."""
+        """Return label sources with which each row from `period` on shows the training label farthest from its own."""
         codes = codes_of(self._baseline.splitter.labels)
         train = self._holdout.train
         lowest = train[codes[train].argmin()]

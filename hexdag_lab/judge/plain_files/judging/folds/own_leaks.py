@@ -143,6 +143,7 @@ class _AssignmentTrace(BaselineRun):
         return super().fit_model(call) if self.dealt_at is None else self.end()
 
     def on_assignment(self, site: RawSite, names: tuple[str, ...], frame: FrameType) -> None:
+        """Record the columns of the variables that a statement has just assigned."""
         rows = self.fit.deal.rows
         if self.dealt_at is not None:
             # A later period shows labels of the training rows, so each table of its rows would differ.

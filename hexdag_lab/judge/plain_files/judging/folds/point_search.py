@@ -74,7 +74,7 @@ class PointSearch:
         return self._result(*exposed)
 
     def _table_of(self, point: HidingPoint, run: BaselineRun) -> SeenResult | None:
-        """If the table passes through a shell line or a database, no change above that would reach the model."""
+        """Return the read from which changes reach the model: a later one if the table passes a shell or database."""
         generated = (result for result in self._first.results[::-1] if result.written_by is not None)
         with_rows = {path[0] for path in point.layout.rows}
         replayed = (result for result in generated if run.times_read[result.key] and result.key in with_rows)
@@ -97,6 +97,7 @@ class PointSearch:
         return []
 
     def _at_split(self) -> list[HidingPoint]:
+        """Run the unchanged code up to its split, and return the hiding point in its variables, if it gets there."""
         baseline = self._baseline
         points: list[HidingPoint] = []
         run = BaselineRun(baseline, self._points.at_split(), baseline.fit(self._holdout, baseline.true_label_sources))
@@ -112,7 +113,7 @@ class PointSearch:
         return points
 
     def _score_last_fold(self) -> tuple[Array, Array]:
-        """The cross-validation has shown no predictions, so they come from a run on the true labels."""
+        """Return the last fold's labels and predictions from a new run, since the cross-validation has shown none."""
         starts = [point.start for point in self.at_variables()[:1]] + [self._points.at_top()]
         for start in starts:
             point = HidingPoint(start._replace(skips=False), {}, LabelLayout({}, []))
@@ -192,6 +193,7 @@ class PointSearch:
         return self._first.is_nested or name not in bound_by(self._first.statements[self._first.split].node)
 
     def _result(self, point: HidingPoint, run: BaselineRun, findings: list[Finding]) -> ChosenPoint:
+        """Accept a hiding point, and add the findings about leaks and lags that the search has shown."""
         predicted = self._baseline.accept(run)
         if self._first.resampling is None:  # else the first run has named that leak, and no table was tried
             findings = self._with_leak(point, findings)
@@ -203,6 +205,7 @@ class PointSearch:
         return ChosenPoint(point, run, predicted, self._truth, findings)
 
     def _with_leak(self, point: HidingPoint, exposures: list[Finding]) -> list[Finding]:
+        """Add the finding that says whether the predictions depend on the test labels, or that this is unknown."""
         if self._dependence is not None:
             step = find_leaking_step(self._baseline, self._dependence)
             leak = name_leak(self._baseline, self._dependence, step)
@@ -220,6 +223,7 @@ class PointSearch:
         return [*exposures, passed("label_leak", "Your predictions do not depend on the test labels")]
 
     def _refusal(self) -> Refused:
+        """Return the error that explains why the labels could not be hidden anywhere."""
         first = self._first
         file = first.request.file
         if self._last is None:

@@ -97,7 +97,7 @@ class Preparation:
         return point._replace(layout=point.layout.with_columns(point.tables, self._columns.hidden))
 
     def _hide_lagged_columns(self, point: HidingPoint) -> HidingPoint:
-        """If the file uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
+        """Also hide each telling column that the file uses only as a lag, such as revenue beside the sales."""
         for name in self._columns.telling if point.lags else ():
             wider = point._replace(layout=point.layout.with_columns(point.tables, [name]))
             if (verified := self._point_search.with_lags(wider)) is not None:
@@ -109,6 +109,7 @@ class Preparation:
         return make_folds(self._first, self._first.request.folds or (1 if is_slow else FOLDS))
 
     def _make_plan(self, draft: FilePlan) -> FilePlan:
+        """Complete the draft with the changeable code, the folds, the columns and the findings."""
         first, code = self._first, self.code
         file = first.request.file
         table = masked_code(self._point.table.moment.site.text) if self._point.table else ""
@@ -149,7 +150,7 @@ class Preparation:
         )
 
     def _later_attributes(self) -> Iterator[str]:
-        """Agents do not see the cells below the score, and another model may lack what these read."""
+        """Yield the model's attributes that the code below the score reads. Agents do not see that code."""
         first = self._first
         names = {name for statement in first.statements[first.model : first.end] for name in bound_by(statement.node)}
         for statement in first.request.file.statements()[first.end :]:
@@ -161,12 +162,12 @@ class Preparation:
                         yield attribute  # fitted, as in pipeline[-1].coef_
 
     def _estimate_seconds(self) -> float:
-        """The folds have not run yet, so the one fit on all training rows stands for each, by its share of them."""
+        """Estimate the time for all folds from the one fit on all training rows, by each fold's share of them."""
         above, below = self._chosen.run.seconds
         return sum(above + below * len(fold.train) / len(self._holdout.train) for fold in self._folds)
 
     def _model_input(self, of_pipeline: ModelInput) -> ModelInput:
-        """The steps of a pipeline may fill gaps, encode categories, or make a sparse matrix."""
+        """Describe the input after the pipeline's steps, which may fill gaps, encode, or make it sparse."""
         inner = self._columns.model_input
         if inner is None:
             return of_pipeline
@@ -240,7 +241,7 @@ class Preparation:
                 yield point
 
     def _takes_above_split(self, seconds: float) -> bool:
-        """The first run in this process has also paid for imports, so it is timed again."""
+        """Whether the code above the split takes at least `seconds`, timed again without the cost of imports."""
         if self._chosen.run.seconds[0] < seconds:
             return False
         run = BaselineRun(self._baseline, self._chosen.run.start, self._chosen.run.fit)
@@ -324,7 +325,7 @@ class Preparation:
         return baseline.fit(self._holdout, label_sources, self._point)._replace(labels=labels)
 
     def _look_for_test_mean(self) -> None:
-        """The share of a class in all rows is a common weight. As in `check`, only the test side's mean is a leak."""
+        """Add a leak if the predictions depend on the test labels' mean. That of all rows is a common weight."""
         run = OtherLevelRun(self._baseline, self._chosen.run.start, self._chosen.run.fit)
         run.run()
         if run.predicted is None or self._point_search.is_faithful(run):
@@ -381,6 +382,7 @@ class Preparation:
         return FitsInput([fit], [self._chosen.predicted.predictions], start, self._first.later_files)
 
     def _table_view(self) -> TableView:
+        """Return what an experiment needs to inspect the table: its training rows, groups and column roles."""
         table = self._point.table
         return TableView(
             table.key if table else None,
@@ -393,6 +395,7 @@ class Preparation:
         )
 
     def _leaks(self, reshuffled: list[DealtFit]) -> LeaksInput:
+        """Collect what the checks of a proposal need to test it for leaks."""
         first = self._first
         makers: set[str] = set()
         if self._point.table is None or self._point.table.is_own:  # these could make the true labels again

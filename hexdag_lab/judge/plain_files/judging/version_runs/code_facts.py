@@ -90,6 +90,7 @@ def _statements_in(text: str) -> list[ast.stmt]:
 
 
 def _cuts(checked: CheckedRun, main: SeenEvaluation) -> Iterator[tuple[str, str]]:
+    """Yield each statement that splits, filters or samples rows before the score, with a hash of its result."""
     trace = checked.trace
     cuts: list[tuple[int, CallSite, object]] = []
     for division in trace.divisions:
@@ -108,6 +109,7 @@ def _cuts(checked: CheckedRun, main: SeenEvaluation) -> Iterator[tuple[str, str]
 
 
 def _label_names(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> Iterator[str]:
+    """Yield the names of the variables and of the column that hold the labels."""
     for site in main.score.sites[-1:]:
         with suppress(SyntaxError, AttributeError, IndexError):  # it is cut short, or a formula
             call: Any = ast.parse(site.text, mode="eval").body

@@ -141,6 +141,7 @@ class DisturbedRuns(NamedTuple):
         return FalseLabels(disturb=disturb if self.places.rows else None)
 
     def _run(self, changes: FalseLabels) -> Scored | None:
+        """Run the version with these changes to its tables. Return what it scores, or None if it fails."""
         places = self.places
         variant = Variant(purpose="score", settings=self.settings)
         run = VersionRun(self.recorded, variant, self.root, places.conditions._replace(labels=changes))

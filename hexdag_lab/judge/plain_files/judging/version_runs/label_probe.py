@@ -69,6 +69,7 @@ class LabelProbe:
         return of_level if of_level in ("dependent", "unrepeatable") else result
 
     def _shuffle(self) -> ProbeResult:
+        """Shuffle the test labels in what the file reads, or else in its variables, and report the effect."""
         label_sources = self._permutation()
         in_reads = self._rows.locate(self._score.read_tables, are_read=True)
         if in_reads.columns:
@@ -113,6 +114,7 @@ class LabelProbe:
         return scored[1] if determines(self._labels[label_sources], scored[0]) and codes_of(scored[0]).any() else None
 
     def _try(self, hide: LabelHider, label_sources: RowNumbers) -> ProbeResult:
+        """Run with the labels that `hide` falsifies, and say whether the predictions depend on them."""
         predictions = self._with_false_labels(hide, label_sources)
         if predictions is None:
             return "unprobed"
@@ -125,7 +127,7 @@ class LabelProbe:
         return "independent" if self._are_only_lags(hide, label_sources, predictions) else "dependent"
 
     def _are_only_lags(self, hide: LabelHider, label_sources: RowNumbers, predictions: Array) -> bool:
-        """A forecast may use earlier labels. With false ones from some row on, it must still predict that row."""
+        """Whether only earlier labels matter: with false ones from some row on, that row's forecast stays the same."""
         if self._times is None:
             return False
         for row in dict.fromkeys(self._suspects(label_sources, predictions)):
@@ -176,7 +178,7 @@ def _denying(names: set[str]) -> Iterator[list[str]]:
 
 @cache
 def _watch_opens() -> None:
-    """An audit hook cannot be removed, so a process gets only one."""
+    """Install the audit hook that denies opening some files. It cannot be removed, so a process gets only one."""
 
     def deny(event: str, arguments: tuple[Any, ...]) -> None:
         if _denied_names and event == "open" and isinstance(arguments[0], str | PurePath):

@@ -207,6 +207,7 @@ class _Version:
         self._score = None if main is None else RunScore(self._checked, main, list(modules))
 
     def _choose_score(self, run: VersionRun) -> CheckedRun:
+        """Return the run with its main score chosen, preferring the call and the metric that the job names."""
         job = self._job
         modules = run.imported_modules()
         choice = ScoreChoice(run, modules)
@@ -341,6 +342,7 @@ class _Version:
             run.release()
 
     def _probe(self, score: RunScore, scored: ScoredRun) -> ScoredRun:
+        """Test whether the predictions depend on the test labels, and return `scored` with the result."""
         scored = scored._replace(stage=Stage.PROBED)
         for rows in score.probed_rows():
             probe = LabelProbe(score, rows, self._reference(rows, scored.test), partial(self._predict, rows))
@@ -364,7 +366,7 @@ class _Version:
         return test._replace(fits=fits)
 
     def _fit_blindly(self, rows: ProbedRows, shuffled: FalseLabels, scored: ScoredRun) -> ScoredRun:
-        """If no two runs agree, take the predictions with false labels, which cannot owe anything to the true ones."""
+        """For a model that never repeats itself, take its predictions with false labels, which cannot leak."""
         fits = [self._predict(rows, shuffled, PINNED + number) for number in range(FITS)]
         predictions = [fit[1] for fit in fits if fit is not None]
         if len(predictions) < FITS:
@@ -372,6 +374,7 @@ class _Version:
         return scored._replace(stage=Stage.REPEATED, test=scored.test._replace(fits=np.array(predictions)))
 
     def _repeat(self, score: RunScore, scored: ScoredRun) -> ScoredRun:
+        """If the model has no seed, fit it again with other seeds, and add these predictions to `scored`."""
         is_unrepeatable = scored.unprobed == _UNPROBED["unrepeatable"]
         if not is_unrepeatable and not score.has_unseeded_model:
             return scored
@@ -397,7 +400,7 @@ class _Version:
         return PredictedRows()
 
     def _run_folds(self, chosen: ScoreCandidate) -> PredictedFolds:
-        """The version has passed its probe, so its labels need no hiding. A fold on which it fails is left out."""
+        """Predict each fold on which the version runs. It has passed its probe, so its labels need no hiding."""
         planner = Planner(self._request, self._run, self._checked.choice, chosen)
         first = planner.record()
         program = planner.program()._replace(modules=self._run.modules, file=self._run.file)

@@ -201,7 +201,7 @@ class _DealingRecorder(ReplayingRecorder):
         return load.is_only_source and self._patch is not None and not changes_reads
 
     def replay_load(self, load: SlowLoad) -> Names:
-        """The trace gets the false labels too, or the rows that reach the split would not be found in it."""
+        """Replay a slow load with false labels, also in the trace, where the split's rows are looked up later."""
         labels = self._conditions.labels
         if load.read is None or not (labels.in_reads or labels.disturb):
             return super().replay_load(load)

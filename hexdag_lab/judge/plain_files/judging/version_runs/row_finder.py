@@ -146,6 +146,7 @@ class ProbedRows:
 
 
 def _of_folds(trace: Trace, main: SeenEvaluation) -> SplitRows | None:
+    """Return the labels, tables and test folds of a cross-validated score, or None if it is not one."""
     candidate = main.candidate
     division: Division | None = main.score.validation
     labels = main.labels
@@ -165,7 +166,7 @@ def _of_study(main: SeenEvaluation) -> SplitRows | None:
 
 
 def _of_subscripts(trace: Trace, main: SeenEvaluation, test: Side | None) -> SplitRows | None:
-    """A study needs the training rows and the rule of the split too. Here, the test rows are enough."""
+    """Find the test rows among the splits and subscripts above the score. Unlike a study, this needs no more."""
     clock = main.score.moment.clock
     options = [
         ([*division.arrays, *division.nearby], rows)
@@ -209,13 +210,14 @@ def _find_by_labels(tables: Tables, labels: Array) -> Iterator[HiddenColumn]:
 
 
 def _read_like(values: Array, labels: Array) -> Array:
-    """The file may read numbers as text."""
+    """Return a column as an array, parsed as numbers if the labels are numbers and the file has read it as text."""
     if values.dtype.kind in "OTU" and labels.dtype.kind in "iuf" and values.ndim == 1:
         return np.asarray(pd.to_numeric(values.astype(object), errors="coerce"), float)
     return as_array(values)
 
 
 def _places_of(values: Array, labels: Array) -> RowNumbers | None:
+    """Return the positions of the labels in a column, if they are consecutive there or its values are distinct."""
     count = len(labels)
     if values.ndim > 1 or len(values) < count or values.dtype.kind == "M":
         return None

@@ -149,7 +149,7 @@ class RunScore:
 
     @property
     def splitter(self) -> Splitter | None:
-        """None if no study could follow its split."""
+        """The splitter of the main score; None if no study could follow its split."""
         return None if self.main.candidate is None else self.main.candidate.splitter
 
     @cached_property
@@ -211,6 +211,7 @@ class RunScore:
         )
 
     def _computed_inputs(self) -> tuple[str, ...] | None:
+        """Return hashes of the model's input columns that are in no table as read, or None if that is unknown."""
         use = self.main.use
         if use is None or not is_library_prediction(self.main):
             return None
@@ -231,6 +232,7 @@ class RunScore:
         return as_array(weights) if length(weights) == len(self.rows.scored) else UNKNOWN
 
     def _metric_facts(self, labels: Array) -> MetricFacts:
+        """Describe the metric: its name, value and direction, and its results for made-up predictions."""
         main = self.main
         call = main.score.call
         facts = MetricFacts(
@@ -293,6 +295,7 @@ def sample_metric(metric: MetricFunction, labels: Array) -> Iterator[float | Non
 
 
 def _made_up_predictions(labels: Array) -> Iterator[Any]:
+    """Yield fixed predictions of several kinds, on which two metrics can be compared."""
     generator = np.random.Generator(np.random.PCG64(0))
     count = len(labels)
     others = generator.permutation(count)

@@ -76,6 +76,7 @@ class ProjectCopier:
         return self._entries_left >= 0
 
     def _copy_file(self, path: str, project: str) -> None:
+        """Clone or copy a file, or link to it if it is unreadable or over the limits. Raise if it is too large."""
         twin = self._root + path
         is_one_of_many = self._entries_left < 0 and self._may_link
         if is_one_of_many or not os.access(path, os.R_OK):

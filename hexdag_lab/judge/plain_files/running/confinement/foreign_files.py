@@ -57,6 +57,7 @@ class ForeignFiles:
                     yield entry.path, status
 
     def _copy_file(self, path: str, size: int, twin: Path) -> None:
+        """Copy a file to `twin` with the rights that the user has on it, unless that exceeds the limits."""
         if size > self._bytes_left or not self._files_left:
             return
         self._bytes_left -= size

@@ -52,6 +52,7 @@ def main() -> None:
 
 
 def _serve(requests: socket.socket, owner: int) -> None:
+    """Import the libraries of each request and fork a process for it, until the owner ends."""
     waiting = select.poll()
     waiting.register(requests, select.POLLIN)
     while os.getppid() == owner:  # a process that the owner has forked may keep the socket open
@@ -85,7 +86,7 @@ def _import_libraries(names: Iterable[str]) -> None:
 
 
 def _is_safe(package: str) -> bool:
-    """This process is not confined, so it imports nothing of the user's own."""
+    """Whether a package is an installed library that may be preloaded. This unconfined process runs no user code."""
     spec = find_spec(package) if package in FORK_SAFE_LIBRARIES else None
     return spec is not None and is_library_file(spec.origin or "")
 
@@ -118,6 +119,7 @@ def _supervise(control: int, *streams: int) -> None:
 
 
 def _become_new_process(control: int, streams: tuple[int, ...]) -> None:
+    """Give a forked process its own session and seeds, and the requested streams, folder and environment."""
     os.setsid()
     os.write(control, b"%d\n" % os.getpid())
     with os.fdopen(control, "rb") as request:

@@ -121,7 +121,7 @@ class PrivateFiles:
         return path
 
     def _needs_copy(self, path: Any, options: Mapping[str, Any]) -> bool:
-        """Without a stand-in the user's folders are real, and compiled code has to find them."""
+        """Whether an outside path needs a private copy. Without a stand-in folder, compiled code needs the real."""
         if not self._stand_in or not _is_path(path, options):
             return False
         absolute = os.path.abspath(path)
@@ -148,6 +148,7 @@ class PrivateFiles:
                 yield entry.path
 
     def _diverted(self, file: Any, mode: str) -> Any:
+        """Return the path to open in place of `file`, which is a private copy if the code writes to it."""
         if not isinstance(file, str | bytes | os.PathLike):
             return file
         path = os.path.abspath(os.fsdecode(file))

@@ -48,6 +48,7 @@ def file_imports(file: PlainFile, folder: str | Path, module_texts: Iterable[str
 
 
 def _imports_of(statements: list[ast.stmt], folder: str | Path, module_texts: Iterable[str]) -> Imports:
+    """Find the libraries that may be preloaded for this code, and whether it needs a fresh process instead."""
     everything = [*statements, *(node for text in module_texts for node in statements_in(text))]
     head = _up_to_last_import(statements)
     head_text = "\n".join(map(_text_of, head))
@@ -84,6 +85,7 @@ def _statements_at(path: Path) -> tuple[ast.stmt, ...]:
 
 
 def _module_files(statement: ast.stmt, root: Path, here: Path) -> Iterator[Path]:
+    """Yield the project's files that a statement imports, including the packages' `__init__.py`."""
     for node in ast.walk(statement):
         if not isinstance(node, ImportStatement):
             continue

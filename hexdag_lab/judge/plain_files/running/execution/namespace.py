@@ -38,7 +38,7 @@ class PickledValue(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Its bytes."""
+        """Its size in bytes."""
         return len(self.data) + sum(map(len, self.buffers))
 
     def view(self) -> Any:
@@ -74,7 +74,7 @@ class FrozenNames(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Its bytes."""
+        """Its size in bytes."""
         return PickledValue(self.data, self.buffers).size
 
     def thawed(self, *, copy: bool = True) -> Names:

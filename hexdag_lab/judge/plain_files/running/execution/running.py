@@ -189,6 +189,7 @@ def shows(node: ast.stmt, names: Names) -> bool:
 
 
 def _displays(statement: CellStatement, error: BaseException) -> bool:
+    """Whether a failed statement is a cell's last expression, which only displays something."""
     node = statement.node
     if not (
         statement.is_last

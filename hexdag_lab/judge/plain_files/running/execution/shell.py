@@ -34,6 +34,7 @@ def shell_for(names: dict[str, Any]) -> CellShell:
 
 @cache
 def _start_shell() -> CellShell:
+    """Create the IPython shell that runs the magics, with a temporary profile."""
     support_old_matplotlib()
     # It starts in a namespace of its own, so `In`, `Out` and `exit` never get into the pickles of the user's variables.
     profile = tempfile.mkdtemp(prefix="ipython-")  # goes with the temporary folder of this process

@@ -50,7 +50,7 @@ def wait_of(function: Any, name: str) -> WaitKind | None:
 
 
 def _opens_windows() -> bool:
-    """The file may have replaced our backend, as with `matplotlib.use("TkAgg")`."""
+    """Whether matplotlib's backend opens windows, as after `matplotlib.use("TkAgg")` in the file."""
     backend = sys.modules["matplotlib"].get_backend().lower()
     return bool(backend.startswith(("gtk", "macosx", "qt", "tk", "webagg", "wx")))
 

@@ -92,6 +92,7 @@ class ScoreChoice:
         return list(places.values())
 
     def _candidate(self, calls: list[SeenScore]) -> ScoreCandidate | None:
+        """Return these metric calls as a score that a study can improve, or None if they get no held-out labels."""
         last = calls[-1]
         of_last_turn = [score for score in calls if score.route == last.route]
         earlier = (score for score in self._run.trace.scores if score.moment.clock <= last.moment.clock)
@@ -118,6 +119,7 @@ class ScoreChoice:
         return ScoreCandidate(made_of, position, splitter, scorer, is_repeated)
 
     def _splitter(self, scored: ScoredLabels) -> Splitter | None:
+        """Return the splitter that has held out these labels, if any. A result is cached."""
         trace = self._run.trace
         last = scored.scores[-1]
         events = [
@@ -131,6 +133,7 @@ class ScoreChoice:
         return self._splitters[key]
 
     def _scorer(self, score: SeenScore, position: int) -> Scorer:
+        """Return the metric of a score as a `Scorer`, or refuse if it cannot be applied to folds."""
         call = score.call
         if call.own is None:
             keywords = {name: _plain(value) for name, value in call.keywords.items()}
@@ -183,7 +186,7 @@ class ScoreChoice:
         return trace.models.shipped_as(scored, sizes)
 
     def _rank(self, candidate: ScoreCandidate) -> tuple[bool, ...]:
-        """A saved model comes before one that is used, and the model itself before a copy in a comparison."""
+        """Return a score's sort key: a saved model beats a used one, and the model itself beats a copy."""
         is_saved = is_shipped = is_itself = False
         if candidate.seen.model is not None:
             state = candidate.seen.model.state
@@ -216,6 +219,7 @@ class ScoreChoice:
         ]
 
     def _matches(self, score: SeenScore, number: int | None, metric: str) -> bool:
+        """Whether a score has this metric, and is in the cell or line with this number."""
         name = metric.partition(":")[2]
         if not names_metric(metric, score.call.label) or (name and name != self._name_of(score)):
             return False
@@ -251,7 +255,7 @@ class ScoreChoice:
         return statement.first
 
     def _name_of(self, score: SeenScore) -> str:
-        """Its turn in a loop, with a number if that alone would choose another score of its cell and metric."""
+        """Name a score by its turn in a loop, with a number if that fits others of its cell and metric too."""
         turn = _turn_of(score)
         alike = [
             other
@@ -276,6 +280,7 @@ class ScoreChoice:
         return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, self._name_of(seen))
 
     def _no_score(self, cell: int | None, metric: str) -> Exception:
+        """Return the error that best explains why the file has no score, or not the one that was asked for."""
         run = self._run
         if not self.candidates and (of_graph := as_living_graph(run.file)) is not None:
             return of_graph  # its cells fail here for want of a kernel, which is not the user's mistake
@@ -304,7 +309,7 @@ def _turn_of(score: SeenScore) -> str:
 
 
 def _without_windows(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
-    """In a loop over dates, each window looks like a score of its own, but it is a part of the backtest's."""
+    """Drop the scores of a backtest's single windows, which are only parts of its whole score."""
     parts = {score for candidate in candidates for score in candidate.calls[:-1]}
     return [candidate for candidate in candidates if candidate.seen not in parts]
 
@@ -328,7 +333,7 @@ def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
 
 
 def _is_slice_of(part: ScoreCandidate, whole: ScoreCandidate) -> bool:
-    """After the score, a loop may give the same metric for the test rows of each region or age."""
+    """Whether a score repeats the metric of `whole` in a loop over parts of its rows, such as each region."""
     if not part.seen.route.names or whole.seen.route.names or part.seen.model is None:
         return False
     is_same_score = part.scorer.name == whole.scorer.name and _model_key(part) == _model_key(whole)

@@ -31,7 +31,7 @@ _FEATURES = ("X", "x", "data", "exog", "raw_documents")
 
 
 def _is_transformer(kind: type) -> bool:
-    """A user-defined class may lack `fit_transform`. A frame's `transform` is something else."""
+    """Whether a class is a transformer. The user's own may lack `fit_transform`, and a frame has no `fit`."""
     return hasattr(kind, "fit_transform") or (hasattr(kind, "fit") and hasattr(kind, "transform"))
 
 
@@ -125,6 +125,7 @@ class FlowRecorder:
         return result
 
     def _on_partial_fit(self, call: OwnerCall) -> Any:
+        """Run a `partial_fit`, and add its batch to the estimator's training rows."""
         features, labels = self._rows(call)
         result = call.run()
         estimator = call.receiver
@@ -136,7 +137,7 @@ class FlowRecorder:
         return result
 
     def _join_partial_fits(self, fits: PartialFits | None) -> None:
-        """To join them after each call would copy all earlier batches each time."""
+        """Record the batches as one fit. To join them after each call would copy all earlier ones each time."""
         if fits is not None and (statement := fits.statement) is not None:
             self._flow.add(fits.join(), statement)
 
@@ -182,6 +183,7 @@ class FlowRecorder:
         return data_set
 
     def _on_train(self, call: OwnerCall) -> Any:
+        """Run a boosting library's `train`, and record it as a fit on the rows of its data set."""
         booster = call.run()
         for data_set in [*call.args, *map(call.keywords.get, ("train_set", "dtrain", "pool"))]:
             if any(data_set is known for known, _, _ in self._data_sets):
@@ -241,6 +243,7 @@ class FlowRecorder:
     # -- filters
 
     def _on_filter(self, call: OwnerCall) -> Any:
+        """Run a call that filters rows, and record the table before and after it if it drops less than half."""
         before = keep(call.receiver)
         if call.function.__name__ == "query":  # it would look for `@name` in our frame
             frame = user_frames()[-1]
@@ -269,6 +272,7 @@ class _Epoch:
         self.is_complete = False
 
     def add(self, features: Any, labels: Any) -> None:
+        """Keep a batch, or mark the epoch as complete if the batch has no new rows or there is no more room."""
         rows = {hash(row.tobytes()) for row in features} if isinstance(features, np.ndarray) else set()
         is_full = self._bytes > MAX_COPIED_BYTES or len(self._batches) >= MAX_BATCHES
         # With few distinct rows, a batch may have nothing new. A loader tells where its epoch ends.

@@ -72,6 +72,7 @@ class LoadWatch:
             return None
 
     def _has_other_effect(self, facts: StatementFacts) -> bool:
+        """Whether the statement may have done more than load data, such as write a file or draw random numbers."""
         generators = generator_states()
         state = ReachableState(self._inputs)
         reads = (result for result in self._trace.results[self._results :] if not result.is_own)
@@ -91,6 +92,7 @@ class LoadWatch:
         )
 
     def _record(self) -> SlowLoad | None:
+        """Return the data that the statement has loaded, for later runs to reuse, or None if it has no rows."""
         names = self._names
         bound = {name for name, value in names.items() if self._identities.get(name) != id(value)}
         bound = (bound | bound_by(self._node)) & names.keys() - {"__builtins__"}

@@ -39,6 +39,7 @@ class PartialFits:
         self._keep(fit)
 
     def _keep(self, fit: SeenFit) -> None:
+        """Keep a batch that has new rows. Give up on knowing the rows if they are too many or cannot be hashed."""
         if not self._is_known:
             return
         try:

@@ -159,6 +159,7 @@ class PlainRun:
         self.loads.clear()
 
     def _run_one(self, index: int) -> BaseException | None:
+        """Run the statement at `index`, record what it does, and return its error, if any."""
         statement = self.statements[index]
         facts = self.facts[index]
         self._generators = generator_states()
@@ -190,6 +191,7 @@ class PlainRun:
         return loads
 
     def _note_failure(self, index: int, error: BaseException, leniency: Leniency) -> StatementFailure:
+        """Record a statement's failure, with whether it is harmless and whether an earlier one has caused it."""
         statement = self.statements[index]
         sys.stdout.flush()
         if leniency.is_ours(statement, error, self._names):

@@ -109,6 +109,7 @@ class Planner:
     # -- the plan
 
     def _plan(self, other: OtherNumber | None) -> FilePlan:
+        """Return the draft of the plan, still without folds and changeable code."""
         run, score = self._run, self._score
         chosen = self._choice.describe(score)
         # A long list shows only its end, where the other metrics of the model belong.
@@ -144,6 +145,7 @@ class Planner:
         )
 
     def _model_facts(self) -> ModelFacts:
+        """Return the scored model's class, input and constraints, and the files to which it is saved."""
         model = self._seen_model
         if model is None:
             return ModelFacts()
@@ -213,7 +215,7 @@ class Planner:
                         yield index
 
     def _without_secrets(self) -> PlainFile:
-        """The code from the split to the score has to run as it is."""
+        """Return the file with secrets masked, except from the split to the score, which has to run as it is."""
         running = self._run.statements[min(self._split.statement, self._model.start) : self._model.stop]
         if is_notebook(self._file.name):
             kept = {statement.cell for statement in running}
@@ -234,6 +236,7 @@ class Planner:
         return number
 
     def _match(self) -> ScoreMatch:
+        """Return how a replay recognises the chosen metric call: by its metric, cell, route and occurrence."""
         run, score = self._run, self._score
         # The file's cross-validation gets only one fold, but its backtest runs to its end.
         is_backtest = self._splitter.deal(self._splitter.holdout).backtest is not None
@@ -253,6 +256,7 @@ class Planner:
         return ScoreMatch(*first.call.identity, score.position, cell, route, occurrence)
 
     def _side_statements(self) -> Iterator[tuple[tuple[str, int], SideStatement]]:
+        """Yield the statements that a replay may skip, such as plots, each with its key."""
         run = self._run
         match = self._match()
         counted = {score.moment.statement for score in run.trace.scores if score.route == match.route}
@@ -308,7 +312,7 @@ class Planner:
         )
 
     def _loads_without_data(self) -> Iterator[SlowLoad]:
-        """Changed code may read what a study stores, so no true label may be in it."""
+        """Yield the slow loads that a study may store, without their results, since changed code could read those."""
         for index, load in self._run.recorded_loads(self._modules).items():
             # A study compares the files that an experiment opens with those that the unchanged code opens.
             data_files = [path for path, _ in self._run.facts[index].files.inputs if not path.endswith(".py")]

@@ -64,6 +64,7 @@ class ReachableState:
             self.has_data |= len(self.parts) + len(todo) > MAX_VALUES
 
     def _members_of(self, value: Any) -> list[Any]:
+        """Return the objects that can be reached from a value, and note whether it is data or cannot be inspected."""
         if is_import(value) or value is hooks or isinstance(value, logging.Logger):
             return []
         if isinstance(value, dict):

@@ -115,6 +115,7 @@ class Recorder(CodeFollower):
         return self._clock, self.statement
 
     def _now(self, site: RawSite | None = None) -> RunMoment:
+        """Advance the clock, and return the present statement, call site, functions and random generators."""
         self._clock += 1
         frames = user_frames()
         functions = {
@@ -199,6 +200,7 @@ class Recorder(CodeFollower):
         return self.trace.models.calling_user_function(call, self.statement, partial(self._keep_result, call))
 
     def _keep_result(self, call: OwnerCall) -> Any:
+        """Run a call. Above the first split, record a result that has tables, so that later runs can reuse it."""
         self._note_evaluation(call)
         if call.function.__name__ == "fit_resample":
             return self._on_resampling(call)
@@ -288,6 +290,7 @@ class Recorder(CodeFollower):
         return source[key]
 
     def _note_selection(self, site: RawSite, table: Any, rows: RowNumbers) -> None:
+        """Record that a subscript takes these rows of a table, since it may be one side of a split."""
         count = length(table)
         is_head_or_tail = np.ptp(rows) + 1 == len(rows) and (rows.min() == 0 or rows.max() == count - 1)
         has_key = any(len(key.values) == count for key in self.trace.keys)

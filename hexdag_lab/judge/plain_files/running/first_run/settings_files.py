@@ -38,6 +38,7 @@ def settings_in(
 
 
 def _text_of(file: Path, test_rows: int) -> str:
+    """Return a file's text with its secrets masked, or "" if it may have data and later runs must not see it."""
     if file.suffix == ".ipynb":  # for `%run`. Its outputs may show labels
         notebook = json.loads(file.read_bytes())
         for cell in (cell for cell in notebook["cells"] if cell["cell_type"] == "code"):

@@ -41,7 +41,7 @@ class ShippedModel:
 
     @property
     def name(self) -> str:
-        """name: What the file calls it where it is saved or used, or else where it is scored."""
+        """What the file calls the model where it is saved or used, or else where it is scored."""
         return "" if self._scored is None else model_name(self._choice, self._scored.state)
 
     def saved_models(self) -> tuple[SavedModel, ...]:
@@ -80,6 +80,7 @@ class ShippedModel:
                 return
 
     def _not_scored(self, save: SeenSave, scored: ModelState) -> Finding:
+        """Return the warning that the saved model is not the one that was scored."""
         text = (
             f"Your code saves `{save.state.name}`, which has {save.state.difference_from(scored)}, so it is "
             "not the scored model"
@@ -118,6 +119,7 @@ def name_labels(labels: Array, tables: list[Any], variables: dict[str, Any]) -> 
 
 
 def _label_names(labels: Array, tables: list[Any], variables: dict[str, Any]) -> Iterator[str]:
+    """Yield the names of the columns, then of the variables, that have these labels."""
     # The file's labels come before a feature that is their twin.
     for table in sorted(tables, key=lambda table: not isinstance(table, pd.Series)):
         if isinstance(table, pd.Series):

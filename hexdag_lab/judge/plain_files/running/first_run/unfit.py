@@ -69,7 +69,7 @@ def check_stacking(run: PlainRun, splitter: Splitter) -> None:
 
 
 def _feeds_features(run: PlainRun, source: int, target: int) -> bool:
-    """Two loops may share only the names of their variables."""
+    """Whether the statement `source` writes data that is read up to `target`, and does not just share a name."""
     written = changed_by(run.statements[source].node) | bound_by(run.statements[source].node)
     return not written.isdisjoint(
         read_by(other.node for other in run.statements[source + 1 : target + 1]) & run.data_names
@@ -98,7 +98,7 @@ def why_score_is_lost(run: PlainRun) -> Refused | None:
 
 
 def _one_label(run: PlainRun) -> Refused | None:
-    """Labels that are all the same cannot be recognised among the parts of a split."""
+    """Return a refusal if the test labels are all the same, or a cross-validation's score is not defined."""
     sizes = {len(test) for division in run.trace.divisions for _, test in division.pairs}
     sizes |= {len(selection.rows) for selection in run.trace.selections}
     for score in run.trace.scores:
@@ -115,6 +115,7 @@ def _one_label(run: PlainRun) -> Refused | None:
 
 
 def _not_followed(run: PlainRun) -> Refused | None:
+    """Return a refusal if the file scores or splits in a way that cannot be traced, such as with `query`."""
     for moment, name in reversed(run.trace.evaluators):
         where = run.where(moment.statement)
         call = masked_code(moment.site.text)
@@ -146,6 +147,7 @@ def _example_metric(run: PlainRun) -> str:
 
 
 def _no_metric(run: PlainRun) -> Refused:
+    """Return the refusal for a file without a score of held-out rows, with advice that fits what it does have."""
     name = run.file.name
     trace = run.trace
     metric = _example_metric(run)

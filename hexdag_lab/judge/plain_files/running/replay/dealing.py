@@ -115,6 +115,7 @@ class Dealer(CodeFollower):
         return value
 
     def _disturb(self, table: Any, path: ValuePath, rows: RowNumbers) -> None:
+        """Change a table in place as this run asks: reorder its scored rows, shuffle columns, or reverse later rows."""
         if self.fit.order is not None:
             reorder_rows(table, rows, self._deal.scored, self.fit.order)
             return
@@ -179,6 +180,7 @@ class Dealer(CodeFollower):
         return {load.name: self._replay(load.read)}
 
     def _replay(self, key: ReadKey) -> Any:
+        """Return the recorded result of a read. If it is a side of a given split, it gets the rows of this fit."""
         if self.dealt_at is None:
             restore_some_generators(self.start.reads[key].generators, seeded=self.deals, unseeded=True)
         value = self._load(key)
@@ -205,6 +207,7 @@ class Dealer(CodeFollower):
         return part.reset_index(drop=True) if is_numbered else part
 
     def _on_open(self, call: OwnerCall) -> Any:
+        """Run an `open`, but return a placeholder for a data file whose contents a recorded read will supply."""
         is_method = isinstance(call.receiver, PurePath)
         file = call.receiver if is_method else call.argument(0, "file")
         mode = str(call.argument(0 if is_method else 1, "mode") or "r")

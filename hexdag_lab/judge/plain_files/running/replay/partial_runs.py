@@ -44,13 +44,14 @@ class InputProbe(ProgramReplay):
         return digest_tables(self.features, self.call.args[1:], self.call.keywords)
 
     def release(self) -> None:
-        """Also free what the model gets."""
+        """Free the run's memory, including what the model gets."""
         super().release()
         self.call = None
         self.features = None
 
 
 def _transform(estimator: Any, features: Any, labels: Any) -> Any:
+    """Return the features as the final estimator gets them, after fitting copies of its pipeline's steps."""
     from sklearn.base import clone
 
     while estimator is not None:

@@ -162,6 +162,7 @@ class FileProgram(NamedTuple):
         return self.file._replace(texts={1: "".join(lines)})
 
     def _index_at(self, number: int, texts: Mapping[int, str], statements: list[CellStatement]) -> int:
+        """Return the index of the first statement from this cell or line on, allowing for changed blocks above it."""
         if not is_notebook(self.file.name):
             above = [first for first in texts if first < number]
             number += sum(len(lines_of(texts[first])) - len(lines_of(self.blocks[first])) for first in above)

@@ -154,6 +154,7 @@ class ProgramReplay(Dealer):
         return needed_statements(self.program, self.code, indexes) if self.start.skips else set(indexes)
 
     def _enter(self) -> None:
+        """Set up the process for this run: its folders, files, modules, arguments and variables."""
         program, start = self.program, self.start
         path = self.root + program.path
         files = private_files()
@@ -229,6 +230,7 @@ class ProgramReplay(Dealer):
         return self._replace_cross_validation(call) if self._is_main_validation(call) else self.unheard(call.run)
 
     def _is_main_validation(self, call: OwnerCall) -> bool:
+        """Whether this cross-validation is the one that gives the study's score. Counts the calls that match."""
         score = self.program.score
         if not self.fit.deal.is_validation or length(CrossValidation.of(call).X) != self.fit.deal.rows:
             return False
@@ -299,6 +301,7 @@ class ProgramReplay(Dealer):
         return call.arguments[position], call.arguments[1 - position]
 
     def _scored_rows(self, call: MetricCall) -> Predicted | None:
+        """Return the labels and predictions of this fit's scored rows, or None if the metric got other labels."""
         deal = self.fit.deal
         labels, predictions = self._arguments_of(call)
         if self.backtest is not None:
@@ -321,6 +324,7 @@ class ProgramReplay(Dealer):
         return are_equal(labels, self.fit.labels)
 
     def _what_to_keep(self) -> str:
+        """Tell the author of a change why the metric was not reached as before, and what to leave unchanged."""
         score = self.program.score
         arguments = ["predictions", *filter(None, [score.keywords])]
         arguments.insert(score.position, "labels")

@@ -87,7 +87,7 @@ def _imports_user_module(node: ast.stmt, program: FileProgram) -> bool:
 
 
 def _check_imports(above: list[ast.stmt], nodes: list[ast.stmt], fixed: list[ast.stmt]) -> None:
-    """The frozen variables would hide that an import is gone."""
+    """Raise if a change removes an import that the code still uses. The frozen variables would hide that."""
     before = _imports(above)
     after = _imports(nodes)
     used_above = {name.id for name in name_nodes(*fixed)}

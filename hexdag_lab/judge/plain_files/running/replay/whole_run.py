@@ -95,7 +95,7 @@ class WholeRun(ProgramReplay):
         self.ends_with_other_labels = False
 
     def meet(self, arrays: list[Any], options: Any) -> None:
-        """Also note where the random numbers of a plain run would part from those of the study."""
+        """Handle the split, and note where the random numbers of a plain run would part from those of the study."""
         before = generator_states()
         super().meet(arrays, options)
         options = plain_options(options)
@@ -107,7 +107,7 @@ class WholeRun(ProgramReplay):
             self.further_random_splits += have_moved(before, generator_states())
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
-        """Also note what is saved."""
+        """Return the handler of a library's function, extended to record the models that are saved."""
         handler = super().library_handler(module, name)
 
         def on_save(call: OwnerCall) -> Any:
@@ -134,6 +134,7 @@ class WholeRun(ProgramReplay):
         return result
 
     def _replace_cross_validation(self, call: OwnerCall) -> Any:
+        """Run a cross-validation, and note which model it scores."""
         run = partial(super()._replace_cross_validation, call)
         result = self._models.fitting(call, run) if is_search(call.receiver) else run()
         validation = CrossValidation.of(call)
@@ -223,7 +224,7 @@ class WholeRun(ProgramReplay):
             self._models.note_saved_value(self.names.get(saved.name), saved.file_name, site, index)
 
     def release(self) -> None:
-        """Also free the models that were followed."""
+        """Free the run's memory, including the models that were followed."""
         super().release()
         self._models = SeenModels()
         self._later = SaveFollower(self._models, _open_in_new_folder)

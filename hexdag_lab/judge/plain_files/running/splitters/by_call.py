@@ -81,7 +81,7 @@ class CallSplitter(Splitter):
 
     @property
     def last_statement(self) -> int:
-        """That of the file's second split, if it has one."""
+        """The statement of the file's last split, which is the second if it has two."""
         return self.last_split.statement
 
     def folds(self, count: int) -> list[Fold]:

@@ -70,6 +70,7 @@ class FoldsSplitter(Splitter):
 
     @classmethod
     def _of(cls, division: Division, labels: Array, repeats: int) -> Self:
+        """Bundle the folds of a cross-validation, and make the last bundle the holdout. Refuse too few folds."""
         pairs = _first_repetition(division.pairs)
         if len(pairs) < MIN_BUNDLES:
             text = (
@@ -166,7 +167,7 @@ def _first_repetition(pairs: list[Pair]) -> list[Pair]:
 
 
 def _merge_folds(pairs: list[Pair]) -> Fold:
-    """Only the rows on which all of them train may train, which keeps the groups apart and the gaps in time."""
+    """Merge folds into one that trains on the rows on which all of them train, which keeps groups and gaps."""
     train = reduce(np.intersect1d, (train for train, _ in pairs))
     return Fold(train, np.concatenate([test for _, test in pairs]))
 
@@ -205,7 +206,7 @@ def _infer_cv_strategy(division: Division, holdout: Fold) -> CVStrategy:
 
 
 def _with_more_folds(division: Division) -> str:
-    """The advice keeps the file's groups and its order."""
+    """Return the splitter to advise in place of one with too few folds, keeping the file's groups and order."""
     if "Group" in division.name:
         return "GroupKFold(5) with the same groups"
     if "Shuffle" in division.name:

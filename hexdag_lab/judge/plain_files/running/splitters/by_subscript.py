@@ -52,6 +52,7 @@ class SubscriptSplitter(Splitter):
     def _of(
         cls, trace: Trace, labels: Array, holdout: Fold, selections: list[RowSelection], disjoint: list[RowNumbers]
     ) -> Self:
+        """Make the splitter from the subscripts that take its two sides. Refuse if their rule is unknown."""
         sides = [selection for selection in selections if _is_side(selection.rows, holdout)]
         first = sides[0]
         tables = [*tables_of(sides), *first.nearby]

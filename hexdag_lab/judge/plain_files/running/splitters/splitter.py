@@ -29,7 +29,7 @@ class ScoredLabels(NamedTuple):
 
     @property
     def moment(self) -> RunMoment:
-        """That of the last call."""
+        """The moment of the last metric call."""
         return self.scores[-1].moment
 
     @property

@@ -166,6 +166,7 @@ class ScoreAssembler(CodeListener):
             self.on_quotient(site, total, rows)
 
     def _finish_count(self, count: Count, sites: tuple[CallSite, ...]) -> None:
+        """Remember a count that the code has made by hand, and report it as a metric if it is one of predictions."""
         call = count.as_call()
         if call is not None and not self._is_of_predictions(call):
             call = None
@@ -185,7 +186,7 @@ class ScoreAssembler(CodeListener):
             self.calls = outer
 
     def _is_of_predictions(self, call: MetricCall) -> bool:
-        """`sum(label == "spam" for label in y) / n` is a share, and `sum((x - mean) ** 2 ...) / n` a variance."""
+        """Whether a count compares predictions with labels, unlike a class's share or a variance around one mean."""
         if self.is_in_batch(len(call.arguments[0])):
             return True
         varying = sum(bool((side != side[0]).any()) for side in call.arguments)

@@ -195,6 +195,7 @@ class Tallies:
         return count
 
     def _find(self, total: Any, rows: Any) -> Count | None:
+        """Return the recent count that explains the quotient `total / rows`, if any."""
         count = as_number(rows)
         if count is None or count < 1 or count % 1:
             return None
@@ -211,6 +212,7 @@ class Tallies:
 
 
 def _match(tally: CountTally, span: CountedSpan, total: float | None, rows: float) -> Count | None:
+    """Return the count as a score if `total` is its sum or the complement of that, perhaps times 100."""
     if total is None:
         return None
     counted = tally.sum_of(span)

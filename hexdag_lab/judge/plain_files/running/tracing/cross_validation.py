@@ -125,7 +125,7 @@ class CrossValidation(NamedTuple):
         return OwnerCall(site, model.fit, (take(self.X, train), take(self.y, train)), params)
 
     def _fit_params(self, model: Any) -> dict[str, Any]:
-        """With metadata routing, a model gets only those that it has asked for."""
+        """Return the arguments for a model's `fit`. With metadata routing, it gets only those that it asks for."""
         from sklearn import get_config
         from sklearn.utils.metadata_routing import MetadataRouter, MethodMapping
 

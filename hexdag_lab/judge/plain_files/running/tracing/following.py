@@ -124,6 +124,7 @@ class CodeFollower(ScoreAssembler):
         return function if handler is None else partial(self._handle, handler, site, function)
 
     def _handler(self, function: Any) -> AnyFunction | None:
+        """Return the method that handles a call of this function, or None if the call is not followed."""
         if isinstance(function, type):
             if is_reader(package_of(function.__module__), function.__name__):
                 return self.on_read
@@ -153,6 +154,7 @@ class CodeFollower(ScoreAssembler):
         return self.library_handler(module, name)
 
     def _network_handler(self, module: str, name: str, receiver: Any) -> AnyFunction | None:
+        """Return the handler for a network's forward, backward, evaluate, comparison or loss call, if it is one."""
         if name == "forward" and is_module(receiver) and not self._is_in_network:
             return self._call_module
         if name == "backward" and package_of(module) == "torch":
@@ -217,6 +219,7 @@ class CodeFollower(ScoreAssembler):
         return result
 
     def _call_module(self, call: OwnerCall) -> Any:
+        """Call a torch module, and record the call as a loss or as a forward pass."""
         module = call.function if is_module(call.function) else call.receiver
         self._is_in_network = True  # its layers are modules too
         try:
@@ -248,7 +251,7 @@ class CodeFollower(ScoreAssembler):
         return result
 
     def _note_loss(self, call: OwnerCall, criterion: Any, result: Any) -> None:
-        """The mean loss of some rows is a metric. A sum becomes one when it is divided."""
+        """Record a network's mean loss as a metric. A summed loss becomes one when it is divided."""
         output, labels = call.argument(0, "input"), call.argument(1, "target")
         if getattr(labels, "requires_grad", False) and not getattr(output, "requires_grad", False):
             output, labels = labels, output
@@ -271,6 +274,7 @@ class CodeFollower(ScoreAssembler):
             self.on_lost_score("loss", call.site)
 
     def _call_evaluate(self, call: OwnerCall) -> Any:
+        """Run Keras' `evaluate`, and report each of its metrics that can be reproduced from predictions."""
         result = call.run()
         before = generator_states()
         try:
@@ -286,6 +290,7 @@ class CodeFollower(ScoreAssembler):
         return result
 
     def _repeat_evaluation(self, call: OwnerCall) -> list[MetricCall]:
+        """Predict the rows that Keras has evaluated, and return the metrics that reproduce its results."""
         model = call.receiver
         results = model.get_metrics_result()
         arguments = call.by_name()
@@ -300,6 +305,7 @@ class CodeFollower(ScoreAssembler):
     # -- scores that call no metric of scikit-learn
 
     def _call_user_function(self, call: OwnerCall) -> Any:
+        """Call a function of the user's, and record it as a metric if it turns labels and predictions into a number."""
         own = OwnCall.of(call.function, call.args, call.keywords)
         if own is None:
             return self.on_own_function(call)
@@ -328,7 +334,7 @@ class CodeFollower(ScoreAssembler):
         return curve
 
     def _call_auc(self, call: OwnerCall) -> Any:
-        """`auc(fpr, tpr)` is a metric of the labels and scores that the curve was drawn from."""
+        """Run `auc(fpr, tpr)`, and record it as a metric of the labels and scores behind the curve."""
         result = call.run()
         for drawn, curve in self._curves:
             is_roc = drawn.function.__name__ == "roc_curve"
@@ -359,7 +365,7 @@ class CodeFollower(ScoreAssembler):
         return result
 
     def _call_comparison(self, call: OwnerCall) -> Any:
-        """`pred.eq(target)` and `torch.eq(pred, target)` are counted as `pred == target` is."""
+        """Run `pred.eq(target)` or `torch.eq(pred, target)`, and count it as `pred == target` is counted."""
         result = call.run()
         if len(call.args) in (1, 2):
             *_, left, right = call.receiver, *call.args

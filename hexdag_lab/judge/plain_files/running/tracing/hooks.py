@@ -123,7 +123,7 @@ def listening(listener: CodeListener) -> Iterator[None]:
 
 
 def batch_drawn(sampling: Sampling) -> None:
-    """torch's loaders call this for each batch."""
+    """Report that one of torch's loaders has drawn a batch."""
     _current.listener.on_batch(sampling)
 
 
@@ -142,7 +142,7 @@ def is_in_loop() -> bool:
 
 
 def call(site: RawSite, function: AnyFunction) -> AnyFunction:
-    """`f(x)` becomes `call(site, f)(x)`, so that most functions still have the user's frame as their caller."""
+    """Wrap `f` only if it is followed, so that others keep their caller: `f(x)` becomes `call(site, f)(x)`."""
     return _current.listener.wrap(site, function)
 
 
@@ -166,13 +166,13 @@ class Selecting:
 
 
 def compare(operation: str, left: Any, right: Any) -> Any:
-    """`a < b` becomes `compare("lt", a, b)`."""
+    """Report a comparison, and return its result: `a < b` becomes `compare("lt", a, b)`."""
     _current.listener.on_comparison(left, right)
     return getattr(operator, operation)(left, right)
 
 
 def formula(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> Any:
-    """`(y == p).mean()` becomes `formula(site, "accuracy_score", "eq", y, p).mean()`."""
+    """Report a hand-written metric: `(y == p).mean()` becomes `formula(site, "accuracy_score", "eq", y, p).mean()`."""
     result = getattr(operator, operation)(left, right)
     # A column against a vector broadcasts to a square, which is another number than the metric.
     if getattr(result, "ndim", 0) and result.shape[1:] in ((), (1,)):
@@ -181,7 +181,7 @@ def formula(site: RawSite, metric: str, operation: str, left: Any, right: Any) -
 
 
 def terms(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> Any:
-    """`hits += p == y` becomes `hits += terms(site, "accuracy_score", "eq", p, y)`."""
+    """Report the terms of a count: `hits += p == y` becomes `hits += terms(site, "accuracy_score", "eq", p, y)`."""
     result = getattr(operator, operation)(left, right)
     listener = _current.listener
     if site not in listener.uncounted:
@@ -190,7 +190,7 @@ def terms(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> 
 
 
 def quotient(site: RawSite, operation: str, total: Any, rows: Any) -> Any:
-    """`hits / n` becomes `quotient(site, "truediv", hits, n)`."""
+    """Report a division that may be a score: `hits / n` becomes `quotient(site, "truediv", hits, n)`."""
     listener = _current.listener
     if site not in listener.uncounted:
         listener.on_quotient(site, total, rows)  # first, since `/=` changes a tensor in place
@@ -198,25 +198,25 @@ def quotient(site: RawSite, operation: str, total: Any, rows: Any) -> Any:
 
 
 def out_of(site: RawSite, total: Any, rows: Any) -> Any:
-    """`f"{hits}/{n}"` becomes `f"{hits}/{out_of(site, hits, n)}"`."""
+    """Report a printed fraction as a quotient: `f"{hits}/{n}"` becomes `f"{hits}/{out_of(site, hits, n)}"`."""
     _current.listener.on_quotient(site, total, rows)
     return rows
 
 
 def averaged(site: RawSite, values: Any) -> Any:
-    """`mean(marks)` becomes `mean(averaged(site, marks))`, and `marks.mean()` likewise."""
+    """Report the values of a mean: `mean(marks)` becomes `mean(averaged(site, marks))`, and `marks.mean()` too."""
     _current.listener.on_mean(site, values)
     return values
 
 
 def root(value: Any) -> Any:
-    """`sqrt(x)` becomes `sqrt(root(x))`, and `x ** 0.5` likewise."""
+    """Report the argument of a square root: `sqrt(x)` becomes `sqrt(root(x))`, and `x ** 0.5` likewise."""
     _current.listener.on_root(value)
     return value
 
 
 def loop(items: Iterable[Any], is_listed: bool = False) -> Iterator[Any]:
-    """`for item in items` becomes `for item in loop(items)`."""
+    """Track a loop's present item, and report its end: `for item in items` becomes `for item in loop(items)`."""
     listener = _current.listener
     current = listener.loop_items
     token = ListedLoop() if is_listed else object()
@@ -241,5 +241,5 @@ def catches_all() -> None:
 
 
 def assigned(site: RawSite, names: tuple[str, ...]) -> None:
-    """Follows each assignment, while a leak is being traced."""
+    """Report the names that a statement has assigned. Code gets this hook only while a leak is being traced."""
     _current.listener.on_assignment(site, names, sys._getframe(1))

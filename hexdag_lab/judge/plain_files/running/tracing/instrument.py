@@ -86,6 +86,7 @@ class _Instrumenter(ast.NodeTransformer):
         return ast.copy_location(ast.If(_constant(True), [super().visit(node), report], []), node)
 
     def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) -> ast.AST:
+        """Instrument the body of a function or class. A function also gets a hook that reports its start."""
         if any(_COMPILING_DECORATOR.search(ast.unparse(decorator)) for decorator in node.decorator_list):
             return node  # Numba and its like cannot compile our hooks
         self._scopes.append(node.name)
@@ -148,6 +149,7 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
+        """Route a call through the `call` hook, and add the hooks for a mean or a square root."""
         site = self._site(node)
         takes_root = callee_name(node) == "sqrt" and len(node.args) == 1
         is_formula = self._find_formula(node)
@@ -174,6 +176,7 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
+        """Replace a comparison by a hook if it is part of a hand-written metric, or orders two values."""
         counted = None if node in self._conditions or node in self._formulas else counted_comparison(node)
         site = self._site(node) if counted else None
         self.generic_visit(node)
@@ -186,6 +189,7 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_BinOp(self, node: ast.BinOp) -> ast.AST:
+        """Add hooks to arithmetic that may be part of a hand-written metric: a difference, quotient or root."""
         divides = not self._find_formula(node) and type(node.op) in _DIVISIONS and may_be_rows(node.right)
         site = self._site(node) if divides or node in self._summed else None
         self.generic_visit(node)

@@ -82,6 +82,7 @@ def reproduced_metrics(results: Mapping[str, Any], labels: Array, output: Array)
 
 
 def _readings(labels: Array, output: Array) -> Iterator[_Reading]:
+    """Yield each metric of scikit-learn that Keras may have computed, with the output converted for it."""
     if labels.dtype.kind not in "biuf" or output.ndim > 2:
         return
     if labels.shape == output.shape:
@@ -106,6 +107,7 @@ def _readings(labels: Array, output: Array) -> Iterator[_Reading]:
 
 
 def _reproduce(reading: _Reading, name: str, value: float, *, is_named: bool) -> MetricCall | None:
+    """Return a metric call if computing this reading gives Keras' `value`, or one that Keras approximates."""
     metric, labels, predictions, keywords = reading
     with suppress(TypeError, ValueError), warnings.catch_warnings():  # the metric does not take these labels
         warnings.simplefilter("ignore")

@@ -40,6 +40,7 @@ def watch_loaders(on_batch: Callable[[Sampling], None]) -> None:
 
 
 def _patch_sampler(on_batch: Callable[[Sampling], None], module: ModuleType) -> None:
+    """Patch torch's `BatchSampler` so that it records the rows of each batch and calls `on_batch`."""
     draw_batches = module.BatchSampler.__iter__
 
     @wraps(draw_batches)

@@ -142,7 +142,7 @@ def _predicts_labels(value: Any) -> bool:
 
 
 def _is_plain_user_class(value: Any) -> bool:
-    """The attributes of an estimator also have what it has fitted, such as a booster."""
+    """Whether a value is of a user's class that is no estimator, whose attributes would include what it fitted."""
     return is_own(type(value).__module__) and hasattr(value, "__dict__") and not hasattr(value, "get_params")
 
 
@@ -166,6 +166,7 @@ def _given_arguments(estimator: Any) -> dict[str, object]:
 
 
 def _plain(value: Any, depth: int) -> object:
+    """Convert a value to plain data, with floats rounded. Any other object becomes its name, or `...`."""
     if isinstance(value, np.generic | np.ndarray | pd.Series | pd.Index):
         value = value.tolist()
     if isinstance(value, float):

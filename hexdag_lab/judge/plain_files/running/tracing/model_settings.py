@@ -84,6 +84,7 @@ def describe_difference(ours: frozenset[Settings], theirs: frozenset[Settings]) 
 
 
 def _flatten(value: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield the path and text of each setting in a value, also of nested ones."""
     if isinstance(value, np.generic):
         value = value.item()
     if isinstance(value, float) and value.is_integer() and value not in (0, 1):  # max_features=1 is not 1.0
@@ -101,13 +102,14 @@ def _flatten(value: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...
 
 
 def _is_setting(value: Any) -> bool:
-    """Other attributes are data, or lead to the whole graph of a network."""
+    """Whether an attribute is a setting. Others are data, or lead to the whole graph of a network."""
     if isinstance(value, dict | list | tuple):
         return not is_table(value)
     return isinstance(value, str | int | float | np.generic) or hasattr(value, "get_params")
 
 
 def _members(value: Any) -> dict[str, Any]:
+    """Return the parts of a value that may be settings, by name: its items, parameters or attributes."""
     if isinstance(value, dict):
         return dict(sorted(((str(key), member) for key, member in value.items()), key=lambda item: item[0]))
     if isinstance(value, tuple) and len(value) > 1 and isinstance(value[0], str) and hasattr(value[1], "get_params"):

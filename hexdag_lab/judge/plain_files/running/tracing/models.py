@@ -365,7 +365,7 @@ def _variable_of(estimator: Any, site: CallSite) -> str:
 
 
 def _fit_keywords(call: OwnerCall) -> tuple[str, ...]:
-    """A pipeline takes them with the name of a step."""
+    """Return the names of a fit's further arguments, without the name of the step that a pipeline needs."""
     given = call.fit_options()
     names = (name.rpartition("__")[2] for name, value in given.items() if value is not None)
     return tuple(name for name in names if name not in ("X", "x", "y"))

@@ -89,6 +89,7 @@ def losses_of(criterion: Any, output: Any, target: Any) -> RowLosses | None:
 
 
 def _losses(name: str, output: Array, labels: Array) -> RowLosses | None:
+    """Convert a torch loss into the equivalent metric and each row's term, or return None if there is none."""
     if name in ("cross_entropy", "nll_loss"):
         if labels.ndim == 2 and np.isin(labels, (0, 1)).all():
             labels = labels.argmax(axis=1)

@@ -40,6 +40,7 @@ class _InstrumentingLoader(SourceFileLoader):
         self._traces_assignments = traces_assignments
 
     def exec_module(self, module: ModuleType) -> None:
+        """Run the module's text with the tracing hooks written into it."""
         linecache.cache[self.path] = (len(self.text), None, lines_of(self.text), self.path)
         try:
             tree = parsed(self.text)

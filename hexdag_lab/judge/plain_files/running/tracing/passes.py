@@ -277,7 +277,7 @@ def _may_come_from(values: Array, output: Any) -> bool:
 
 
 def _join_scores(scores: list[PlacedScore]) -> PlacedScore | None:
-    """The user's own function may be a count or a sum, and weights belong to one batch, so neither is joined."""
+    """Compute a metric on all batches together. None for weights, or the user's own function, which may be a sum."""
     call, sites = scores[-1]
     if call.own is not None or call.has_weights or "sample_weight" in call.keywords:
         return None

@@ -99,6 +99,7 @@ def read_key(function: Any, args: tuple[Any, ...], keywords: Mapping[str, Any], 
 
 
 def _plain(value: Any, roots: Sequence[str]) -> Any:
+    """Reduce a reader's argument to plain data that is the same in every run, with paths stripped of `roots`."""
     if isinstance(value, dict):
         value = list(value.items())
     if isinstance(value, list | tuple):

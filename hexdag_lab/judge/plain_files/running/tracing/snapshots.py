@@ -48,6 +48,7 @@ class Snapshots:
         return earlier
 
     def _watch(self, array: Array) -> Array:
+        """Return a view that stands for a large array's present state: the earlier one, if it seems unchanged."""
         self._large = [entry for entry in self._large if entry[0]() is not None]
         view = array.view()  # each state has an identity of its own
         for reference, sample in self._large:

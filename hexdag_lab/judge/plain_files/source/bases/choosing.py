@@ -79,7 +79,7 @@ class ChosenBase(NamedTuple):
             yield remark("data_changed", text)
 
     def _warn_if_behind(self, read: Files, present: FileCode) -> Iterator[Finding]:
-        """On a branch that is behind its base, a colleague's gain would count as the user's loss."""
+        """Yield a warning if the branch is behind its base: a colleague's gain would count as the user's loss."""
         if self.revision is None or (fork := self.revision.find_fork()) is None:
             return
         names = (*present.modules, *self.code.modules, *self.code.all_settings.files)
@@ -152,7 +152,7 @@ def choose_base(name: BaseName | None, code: FileCode, history: FileHistory | No
 
 
 def _of_number_or_revision(name: str, number: int, code: FileCode, history: FileHistory | None) -> ChosenBase | None:
-    """Reports call a version "v2", and so do many projects their release. A branch may be called "2024"."""
+    """Return the base for a name such as "v2" or "2024", which may be a version or a git revision. Refuse both."""
     is_version = any(version.number == number for version in history or [])
     revision = None
     if name.startswith("v") or not is_version:
@@ -192,6 +192,7 @@ def _of_file(path: Path, code: FileCode) -> ChosenBase:
 
 
 def _of_revision(revision: GitRevision, code: FileCode) -> ChosenBase | None:
+    """Return the file and its modules at a git revision as a base, or None if that revision lacks the file."""
     cells = committed_cells(revision, code)
     if cells is None:
         return None
@@ -204,7 +205,7 @@ def _of_revision(revision: GitRevision, code: FileCode) -> ChosenBase | None:
 
 
 def _in_form_of(path: Path, cells: Mapping[int, str]) -> Mapping[int, str]:
-    """A script is one cell, so it can stand for a notebook as it is."""
+    """Return the cells in the form of the file at `path`: joined into one for a script, unchanged for a notebook."""
     if is_notebook(path.name):
         return cells
     return {1: "\n\n".join(cells.values())}

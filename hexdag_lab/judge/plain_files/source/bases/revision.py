@@ -214,6 +214,7 @@ def _explain_unknown(name: str, root: Path) -> Refused:
 def _git(
     folder: Path, *arguments: str, location: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[bytes]:
+    """Run git in `folder` and capture its output. Refuse if git is not installed."""
     variables = {name: value for name, value in os.environ.items() if name not in _OF_HOOKS}
     # No lock on the index, no question from a filter, and messages in English, since `find` reads one.
     variables |= {"GIT_OPTIONAL_LOCKS": "0", "GIT_TERMINAL_PROMPT": "0", "LC_ALL": "C", **(location or {})}

@@ -84,6 +84,7 @@ def _paths(root: Path, most_folders: int) -> Iterator[Path]:
 
 
 def _bound_by(node: ast.AST) -> Iterator[tuple[str, ast.expr]]:
+    """Yield each name or key to which a node gives a value, also a default or a returned one, with that value."""
     match node:
         case ast.Assign(targets, value):
             yield from ((name, value) for target in targets if (name := name_of(target)))

@@ -143,6 +143,7 @@ def _is_key_of_columns(node: ast.AST) -> bool:
 
 
 def _with_modules(root: Path, path: Path) -> list[CodeFile]:
+    """Return a file and the project's modules that it imports, directly or not, up to `MAX_MODULES`."""
     files: dict[Path, CodeFile] = {}
     pending = [path]
     while pending and len(files) < MAX_MODULES:
@@ -155,6 +156,7 @@ def _with_modules(root: Path, path: Path) -> list[CodeFile]:
 
 
 def _modules_of(file: CodeFile, root: Path) -> Iterator[Path]:
+    """Yield the paths of the project's modules that a file imports."""
     for node in file.nodes:
         if not isinstance(node, ast.Import | ast.ImportFrom):
             continue

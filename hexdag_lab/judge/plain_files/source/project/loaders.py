@@ -103,6 +103,8 @@ def _only_loads(function: Function) -> bool:
 
 
 def _calls(file: CodeFile, functions: Collection[str], project: Bindings) -> Iterator[_FileCall]:
+    """Yield the file's calls of these functions, each with the file names that its arguments may stand for."""
+
     def visit(node: ast.AST, opened: Bindings, function: Function | None) -> Iterator[_FileCall]:
         if isinstance(node, Function):
             function = node

@@ -109,7 +109,7 @@ def _in_cfg(text: str) -> Iterator[str]:
 
 
 def _in_setup(text: str) -> Iterator[str]:
-    """The list may stand in the call, or in a variable above it."""
+    """Yield the requirements of a `setup.py`, whose list may stand in the call or in a variable above it."""
     nodes = list(ast.walk(ast.parse(text)))
     variables = {ast.unparse(node.targets[0]): node.value for node in nodes if isinstance(node, ast.Assign)}
     for node in nodes:

@@ -122,6 +122,7 @@ def _is_setup(node: ast.stmt, imported: set[str]) -> bool:
 
 
 def _spell(node: ast.stmt) -> str:
+    """Return a statement as one short line for a title, with its secrets masked."""
     shown: ast.AST = node
     match node:
         case ast.FunctionDef(name) | ast.AsyncFunctionDef(name):
