@@ -382,7 +382,7 @@ def _count_row(
 
 
 def _is_paired(case: ComparedCase) -> bool:
-    """A run that was cut short would look as if it had dropped actions, and saved money."""
+    """Whether both versions have a checked run. One cut short would seem to drop actions, and to save money."""
     return all(runs and runs[0].outcome != "not_checked" for runs in (case.current, case.proposed))
 
 

@@ -238,7 +238,7 @@ class DescribedChange(ChangeSummary):
 
 
 def _check_all(kind: type, values: object) -> None:
-    """Every screen makes a title from a summary, so one that could not give a title must not exist."""
+    """Raises unless `values` is a tuple of `kind`, so that every screen can make a title from the summary."""
     if not isinstance(values, tuple) or not all(isinstance(value, kind) for value in values):
         raise TypeError(f"a summary of a change needs a tuple of {kind.__name__} here, not {values!r:.80}")
 

@@ -105,7 +105,7 @@ class AttemptRunner:
             self.lending.end(key)
 
     def prefer_free_worker(self, task: Task, surroundings: str) -> None:
-        """Dask takes a worker whose attempts wait for a free one. Raise `Reschedule` if another really is."""
+        """Raises `Reschedule` if this worker only seems free to Dask, as its attempts wait, and another really is."""
         if not self._slots.only_seems_free((self._topic, task.run, surroundings)):
             return
         key = str(self._worker.get_current_task())

@@ -190,7 +190,7 @@ class Slots:
         Context().run(seat.leave_pool)
 
     def note_idle(self, seat: SlotClaim, waiter: Waiter) -> None:
-        """All work of an attempt waits."""
+        """Lets other attempts of the run use this one's slot, because all its work waits."""
         with self._changed:
             if seat.is_freed:
                 return
@@ -201,7 +201,7 @@ class Slots:
             waiter.give_up(self._why_closing)
 
     def note_busy(self, seat: SlotClaim) -> None:
-        """An attempt goes on at once, also beside one that has borrowed its slot, which may need a lock of it."""
+        """Gives a waiting attempt its slot back at once, even beside a borrower, which may need one of its locks."""
         with self._changed:
             if seat.is_freed:
                 return

@@ -64,7 +64,7 @@ def _is_record(verdict: Any) -> bool:
 
 
 def _is_pair(answer: Any) -> bool:
-    """Two actions in a list are no verdict with its reason."""
+    """Whether `answer` is a verdict with its reason, and not, say, a list of two actions."""
     if not isinstance(answer, tuple | list) or len(answer) != 2:
         return False
     verdict, reason = answer

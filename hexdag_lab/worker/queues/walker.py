@@ -208,7 +208,7 @@ class CaseWalker:
     # -- on the reporting thread
 
     def is_idle(self) -> bool:
-        """The lab follows the waits of each case instead. This is called whenever those may have changed."""
+        """Always False, as the lab follows each case's waits instead. Requests a report if those have changed."""
         if self._calls.waits.idle != self._idle:
             self._idle = self._calls.waits.idle
             self._request_report()

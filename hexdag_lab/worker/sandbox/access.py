@@ -141,7 +141,7 @@ def entries_below(top: str) -> Iterator[os.DirEntry[str]]:
 
 
 def _is_of_a_tool(folder: os.DirEntry[str]) -> bool:
-    """Attempts have their folders below one with `PREFIX`, and the links that they make there must allow nothing."""
+    """Whether a folder is of git, a virtual environment or the like, or of attempts, whose links must not count."""
     if folder.name in (".git", LAB_FOLDER, "__pycache__", "node_modules") or folder.name.startswith(PREFIX):
         return True
     return os.path.exists(os.path.join(folder, "pyvenv.cfg"))

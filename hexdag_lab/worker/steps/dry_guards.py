@@ -201,7 +201,7 @@ def _hook_pool(kind: type, *methods: str) -> None:
 
 
 def _hook_joblib(module: Any) -> None:
-    """All its callers share one pool, which submits most jobs from a thread of its own."""
+    """Marks joblib's jobs in their caller. All callers share one pool, which submits most from its own thread."""
     run = module.Parallel.__call__
 
     @wraps(run)

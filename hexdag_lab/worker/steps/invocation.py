@@ -413,7 +413,7 @@ class Invocation:
 
 
 def _is_same_tool(one: Callable[..., Any], other: Callable[..., Any]) -> bool:
-    """A function that is defined again in a loop is the same tool. Two from one factory, with other values, are not."""
+    """Whether two functions are one tool, as if defined again in a loop. Closures with other values are not."""
     if one is other:
         return True
     if getattr(one, "__code__", None) != getattr(other, "__code__", None):

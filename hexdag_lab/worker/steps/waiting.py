@@ -59,7 +59,7 @@ def _as_waiting_thread() -> Iterator[None]:
 
 
 def _give_up_at_exit() -> None:
-    """Python joins the threads of all pools before `atexit` closes a lab."""
+    """Suspends the waiting attempt if Python is exiting. It joins all pools' threads before `atexit` closes a lab."""
     if getattr(threading, "_SHUTTING_DOWN", False) and (scope := current_scope()) is not None:
         why = "its process has ended"
         signal = AttemptSuspended("", gave_up=why)

@@ -29,7 +29,7 @@ def context_notices() -> Iterator[RunNotice]:
 
 
 def _is_entered(part: ObjectPart) -> bool:
-    """The request that a web app is serving has a `base_url` too."""
+    """Whether to look inside `part`: not too deep, nor in a web app's request, which has a `base_url` too."""
     return part.depth < MAX_DEPTH and not type(part.value).__name__.endswith("Request")
 
 

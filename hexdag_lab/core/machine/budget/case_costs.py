@@ -175,7 +175,7 @@ def _mean_cost(state: RunState) -> Fraction:
 
 
 def lets_cases_go_on(state: RunState) -> bool:
-    """In a pause for money, cases that have begun go on until they need some. So approved actions are carried out."""
+    """Whether begun cases may continue. In a pause for money they do until they need some, so approved actions run."""
     if state.status is RunStatus.PAUSED:
         return state.short is not None and state.short.seconds is None
     return state.status is RunStatus.RUNNING

@@ -135,7 +135,7 @@ def _cases_of_earlier_revisions(state: RunState, id_: str) -> Iterator[PastCase]
 
 
 def _was_handled(case: CaseRecord | None) -> bool:
-    """A case that was added as done has no recording, and nor has a received message."""
+    """Whether a case is done and has really run, unlike one that was added as done, or a received message."""
     return case is not None and case.state == "done" and case.leases > 0
 
 

@@ -198,7 +198,7 @@ def drop_needless(step: Step) -> None:
 
 
 def _end_rivals(step: Step, applied: str) -> None:
-    """Two planners' first plans are alternatives, and so are their repairs of a node. The run waits for only one."""
+    """After a plan or a repair is applied, ends the other planners' proposals and turns for the same task."""
     state = step.state
     task = _task_of(state, applied)
     if task is None:

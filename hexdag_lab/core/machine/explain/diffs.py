@@ -88,7 +88,7 @@ def labels_of(state: RunState, proposal: Proposal) -> tuple[str, str]:
 
 
 def _is_of_file(state: RunState) -> bool:
-    """The owner of a file knows the numbers of its history, which are not those of the run's versions."""
+    """Whether the run is that of a file, whose owner knows its history by other numbers than the run's versions."""
     return has_regions(state.dag.nodes.get(CELLS))
 
 

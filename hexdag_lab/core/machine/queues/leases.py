@@ -149,7 +149,7 @@ def _is_suspect(case: CaseRecord) -> bool:
 
 
 def _may_be_stuck(state: RunState, now: float) -> bool:
-    """The cases that run may wait for a lock which a case holds that has waited in place."""
+    """Whether the queue has been quiet for long. Running cases may then wait for a lock that a waiting case holds."""
     is_quiet = not (state.steps.running or state.ledger.open) and now >= state.at + STUCK_SECONDS
     return is_quiet and state.status is RunStatus.RUNNING
 

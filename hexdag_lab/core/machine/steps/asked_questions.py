@@ -51,7 +51,7 @@ class AnnouncedQuestion(AnnouncedStep):
         return self._follow(state.questions[left.request])
 
     def _stands(self, entry: StepEntry, entries: dict[str, StepEntry]) -> bool:
-        """A node that has not acted may ask different questions in any order, as in a loop over a set."""
+        """Whether an earlier answer is still valid. A node that has not acted may ask its questions in any order."""
         if self.current.stands(entry):
             return True
         questions = self.step.state.questions

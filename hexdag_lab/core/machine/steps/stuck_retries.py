@@ -44,7 +44,7 @@ def should_ask_again(state: RunState, node: str, failure: Failure) -> bool:
 
 
 def would_fail_run(state: RunState, node: str) -> bool:
-    """A run that can go on after the failure of a node must not wait for people instead."""
+    """Whether the failure of `node` would fail the run. If not, the run must not wait for people instead."""
     spec = state.dag.nodes[node]
     return spec.on_error is None and not spec.may_fail
 

@@ -144,7 +144,7 @@ class AnnouncedCall(AnnouncedStep):
         return asked if self.current.stands(asked) else None
 
     def _has_code_of(self, earlier: StepEntry) -> bool:
-        """A yes covers the tool's code as it was. Without an edit, other settings are only its changing state."""
+        """Whether the tool has the code that `earlier` had. Other settings count only after an edit."""
         then, now = earlier.intent, self.intent
         is_edited = self.current.restart_since(earlier) not in UNCHANGED
         if is_edited and then.settings and now.settings and then.settings != now.settings:
@@ -284,7 +284,7 @@ class AnnouncedCall(AnnouncedStep):
         return self._run(self._call_key())
 
     def _retries_corrected(self) -> bool:
-        """The values that a person has replaced must not run after all, just because the new ones have failed."""
+        """Whether the last try was corrected and has failed. The uncorrected values must not then run unasked."""
         old = self._last_try()
         return old is not None and old.state in ("raised", "unknown") and old.intent.correction is not None
 

@@ -48,7 +48,7 @@ def planners_of(state: RunState, terms: StudyTerms) -> Planners | None:
 
 
 def _reads_graph(spec: NodeSpec) -> bool:
-    """A node that only reads the graph leaves no record of that. Sending the graph to all would slow each attempt."""
+    """Whether a node's text seems to read the graph, which leaves no record. Sending it to all would be slow."""
     source = full_source(spec)
     return source is not None and any(_READS_GRAPH.search(part.text) for part in source.definitions)
 

@@ -162,7 +162,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
 
 
 def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:
-    """Agents that wait for the test of a queue's change must not end it before anybody can start that test."""
+    """Whether the owner decides a queue's change for agents that abstain or are absent, as until it is tested."""
     others = [seat for seat in electorate.seats if seat.id != electorate.owner]
     if not (electorate.changes_queue and electorate.needs_person) or any(seat.human for seat in others):
         return False

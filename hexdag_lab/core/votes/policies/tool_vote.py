@@ -92,7 +92,7 @@ class ToolVote(WrappingPolicy):
         return opinion
 
     def _rests_on_approvals(self, cast: Ballots, electorate: Electorate, now: float) -> bool:
-        """A policy also says yes if none of its rules objects, as for anything that declares no cost."""
+        """Whether the policy's yes needs the approvals. It also says yes if merely none of its rules objects."""
         without = _recast(cast, Choice.APPROVE, Choice.ABSTAIN)
         return self._without_deadline(without, electorate, now).verdict is not Verdict.YES
 
