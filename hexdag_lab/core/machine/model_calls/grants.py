@@ -304,7 +304,7 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
 
 
 def _is_replayed(state: RunState, recorded: RecordedAnswer, call: CallReservation, now: float) -> bool:
-    """The answers before a rerun have other keys, and do not get here."""
+    """Whether a recorded answer is still valid for `call`. Those before a rerun have other keys, so never get here."""
     restart = restart_between(RestartCounts(recorded.code, recorded.failures), RestartCounts(call.code, call.failures))
     if RULES[restart].results == "all":
         return True

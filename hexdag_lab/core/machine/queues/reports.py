@@ -179,7 +179,7 @@ def _decide_cases(step: Step, m: ms.CallsReported, report: WalkerReport) -> Case
 
 
 def _follow_waits(step: Step, walker: Walker, report: WalkerReport) -> None:
-    """Each report lists all asking cases, so one that has crossed a decision does no lasting harm."""
+    """Updates which cases run or wait. Each report lists all asking ones, so a late one does no lasting harm."""
     asking = frozenset(report.asking)
     changed = (walker.running & asking) | (walker.cases - walker.running - asking)
     moves = defaultdict[tuple[CaseState, bool], list[str]](list)
