@@ -348,7 +348,7 @@ def _has_person() -> bool:
 
 
 def _starts_next(method: Callable[Concatenate[Study, P], T]) -> Callable[Concatenate[StudyInCell, P], T]:
-    """A program that works with the study wants one that is open, and not the result of an earlier one."""
+    """Decorate a method so that it first starts the next study if this one is of earlier code, or waits."""
 
     @wraps(method)
     def on_open_study(study: StudyInCell, /, *args: P.args, **keywords: P.kwargs) -> T:

@@ -86,13 +86,14 @@ def _is_year(values: pd.Series) -> bool:
 
 
 def _operand(values: pd.Series, dialect: Dialect) -> str:
-    """Small and unsigned integers would overflow."""
+    """Return the code for a column in arithmetic. Small and unsigned integers become floats, or they would overflow."""
     column = dialect.column(str(values.name))
     is_wide = str(values.dtype).lower().removesuffix("[pyarrow]") in ("int64", "float64", "float32", "double")
     return column if is_wide else f"{column}.astype(float)"
 
 
 def _of_number(values: pd.Series, dialect: Dialect, *, is_unused: bool) -> Iterator[Feature]:
+    """Yield the features of a numeric column: itself if it is unused, its square and its logarithm."""
     name = str(values.name)
     if is_unused:
         yield Feature(name, "", (name,))

@@ -75,7 +75,7 @@ class FeatureChoice:
         return tuple(feature for feature in finished if feature not in too_many)
 
     def _further_steps(self, chosen: Sequence[Feature]) -> list[Feature]:
-        """Beside a fitted step, another takes hardly a line, and a real model gets more from it than the quick one."""
+        """Return more fitted steps to add to chosen ones: they cost a line, and help a real model more than ours."""
         stepped = {feature.sources for feature in chosen if feature.step}
         if not stepped or len(self._rows) < MIN_UNSCREENED_ROWS:
             return []
@@ -93,7 +93,7 @@ class FeatureChoice:
         return sorted(further, key=lambda step: step.has_words)
 
     def _clocks(self) -> list[Feature]:
-        """Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides."""
+        """Return further features of dates, to try in an experiment. Trees find detail that the quick model misses."""
         if len(self._rows) < MIN_UNSCREENED_ROWS or self._sample.is_linear or self._sample.is_ordered:
             return []
         return list(filter(self._screening.is_new, self._other_clocks))

@@ -62,7 +62,7 @@ def _plain_name(name: object) -> str:
 
 
 def _own_features(unchanged: FitInput, roles: Mapping[str, str]) -> Iterator[str]:
-    """The name of an encoder's column, such as "city_Oslo", has a value of the data, which no new line may repeat."""
+    """Yield the names of the model's columns, except indicators such as "city_Oslo", which quote the data."""
     features = unchanged.features
     prefixes = tuple(f"{name}_" for name in roles)
     for name in getattr(features, "columns", ()):
@@ -196,7 +196,7 @@ class _Search:
         return recipe if recipe and (recipe.features or recipe.obstacle) else None
 
     def _source_of_steps(self, seen: SeenSite) -> SeenSite:
-        """Further up, a column that the file encodes as numbers may still have its words."""
+        """Return the site with the same rows that has most text columns, since the file may encode them later."""
 
         def count_texts(site: SeenSite) -> int:
             frame = site.frames[0]

@@ -148,7 +148,7 @@ class StepRouter:
                 yield ModelPlace(call.place, call.label, alike.index(call))
 
     def _keeping_routes(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
-        """The columns stay in the user's frame, and join the lists. `get_dummies` would make a column of each text."""
+        """Yield routes that keep the columns in the user's frame, unless `get_dummies` would make too many."""
         if recipe.site != self._source.site or not all(set(columns) <= set(frame) for frame in self._source.frames):
             return
         has_dummies = any("get_dummies" in text for text in self._pipeline.regions.values())
@@ -193,7 +193,7 @@ def _imports_above(pipeline: OwnerPipeline) -> dict[str, str]:
 
 
 def _cleaning(columns: pd.DataFrame) -> str:
-    """A vectorizer refuses a missing text, which new rows may have even if these do not."""
+    """Return the code that turns columns into texts without gaps. A vectorizer refuses a gap, even in new rows."""
     kinds = {pd.api.types.infer_dtype(values) for _, values in columns.items()}
     if kinds == {"string"}:
         return '.fillna("")'
@@ -216,7 +216,7 @@ def _target_encoder(fit: FitInput) -> str:
 
 
 def _steps_beside_words(fit: FitInput) -> Iterator[str]:
-    """Few models take gaps in a sparse matrix, and no scaler can come after it."""
+    """Yield the imputer and scaler that the numeric columns need before they join a sparse matrix of words."""
     if not isinstance(fit.features, pd.DataFrame):
         return
     numbers = fit.features.select_dtypes("number").to_numpy(float, na_value=np.nan)

@@ -321,7 +321,7 @@ class _StepWriter:
         return above, first_line(earlier[-1])
 
     def _free_name(self, name: str) -> str:
-        """Raises `IndexError` if all are taken, which `write_steps` catches."""
+        """Return an unused variant of a name, or raise `IndexError`, which `write_steps` catches."""
         taken = {node.id for text in self._regions.values() for node in name_nodes(*statements_in(text))}
         names = (name, f"extra_{name}", f"further_{name}")
         return [free for free in names if free not in taken and free not in self._route.taken][0]  # noqa: RUF015

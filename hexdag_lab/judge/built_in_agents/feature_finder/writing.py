@@ -119,7 +119,7 @@ def _can_move_up(text: str, above: ast.stmt, statement: ast.stmt, recipe: Featur
 
 
 def _setup_lines(text: str, statement: ast.stmt, features: Sequence[Feature]) -> list[str]:
-    """Two encoders share their import, also with one of the user's lines above."""
+    """Return the lines that set up the features' encoders, imports first, without any that the code has above."""
     above = {ast.unparse(node) for node in statements_in(text) if node.lineno < statement.lineno}
     lines = dict.fromkeys(line for feature in features for line in feature.setup.splitlines())
     return sorted((line for line in lines if line not in above), key=lambda line: not line.startswith("from "))
@@ -160,7 +160,7 @@ def _assignment(feature: Feature, mark: str) -> str:
 
 
 def _extend(text: str, columns: ColumnList, items: Sequence[str]) -> TextEdit:
-    """New names get a line each if the existing ones have, and else fill the line."""
+    """Return the edit that appends names to a list: a line each if the existing ones have, else filling the line."""
     elements = columns.node.elts
     start, end = span(text, elements[-1])
     line_start = text.rfind("\n", 0, start) + 1

@@ -65,7 +65,7 @@ def _route_of_endpoint(endpoint: Endpoint) -> ModelRoute:
 
 
 def _with_version(route: ModelRoute) -> ModelRoute:
-    """The broker forwards only the headers and parameters that a route has."""
+    """Add the API version to a route's options, since the broker forwards only what a route has."""
     options = list(route.options)
     if route.address.endswith("/messages"):
         options.append(digest_at(route.address, "anthropic-version:", ANTHROPIC_VERSION))
@@ -111,7 +111,7 @@ def _money_left(study: Study) -> Fraction:
 
 
 def _key_in_graph(study: Study, route: ModelRoute) -> str:
-    """The broker puts in the key of a variable. That of a local server, such as "none", stands in the user's code."""
+    """Return a local server's key, such as "none", from the user's code, or else one that the broker replaces."""
     words = () if route.key_variable else _harmless_words(study)
     routes = study.terms.calls.routes
     return next((word for word in words if is_key_of(route, word, routes)), WITHHELD_KEY)

@@ -28,7 +28,7 @@ class PromptParts(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> PromptParts:
-        """Cut a text. Code may append the input to one without a placeholder, which then ends like "Review: "."""
+        """Cut a prompt around its input. Without a placeholder, that follows an ending such as "Review: "."""
         lines = text.split("\n")
         marked = [number for number, line in enumerate(lines) if MARK in line]
         written = [number for number, line in enumerate(lines) if line.strip()]
@@ -61,7 +61,7 @@ class PromptParts(NamedTuple):
 
 
 def _leads_to_input(line: str, below: str) -> bool:
-    """Another input, a heading or an opening tag belongs to the input below it."""
+    """Whether a line belongs to the input below it, as another input, a heading or an opening tag does."""
     return MARK in line or (below.lstrip().startswith((MARK, '"', "<", "`")) and len(line.split()) <= 3)
 
 

@@ -58,6 +58,7 @@ def find_prompt(study: Study, experiment: Experiment) -> PlacedPrompt | None:
 
 
 def _in_file(facts: PromptFacts, experiment: Experiment) -> PlacedPrompt:
+    """Return the longest prompt in a file's regions, with a function that replaces it."""
     regions = regions_in(experiment.dag.nodes[CELLS])
     found = []
     for text in facts.texts:

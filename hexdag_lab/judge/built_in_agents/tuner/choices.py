@@ -107,6 +107,7 @@ class OwnerChoices(NamedTuple):
         return None
 
     def _loss(self, loss: object, family: Family) -> dict[str, str] | None:
+        """Translate the user's loss into arguments of `family`. Return None if it has no equivalent."""
         if loss == USUAL_LOSS:
             return None if family is families.KERNEL else {}
         if loss == "quantile" and "quantile" not in self.kinds:  # each library has another default

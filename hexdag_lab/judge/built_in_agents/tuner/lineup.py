@@ -110,7 +110,7 @@ class Lineup(NamedTuple):
         return list(dict.fromkeys(filter(None, names)))
 
     def _boosting(self) -> list[Family]:
-        """A family that has failed stays in the list, and its nearest relative joins it."""
+        """Return the boosting families to try. One that has failed stays, and its nearest relative joins it."""
         own = [families.BOOSTING] if self._suits(families.BOOSTING) else []
         if not own or self._has_failed(families.BOOSTING):
             own.append(families.CLASSIC_BOOSTING)

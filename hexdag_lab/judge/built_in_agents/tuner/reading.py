@@ -100,6 +100,7 @@ def is_inside_magic(call: ast.Call, text: str) -> bool:
 def _constructors(
     node: ast.AST, imports: Mapping[str, str], label: tuple[str, ...], *, is_step: bool
 ) -> Iterator[tuple[ast.Call, tuple[str, ...], bool]]:
+    """Yield each call that constructs a known estimator, with its label and whether it is a pipeline's step."""
     name = _class_name(node.func, imports) if isinstance(node, ast.Call) else ""
     if isinstance(node, ast.Call) and name in BY_CLASS:
         yield node, label, is_step
@@ -109,6 +110,7 @@ def _constructors(
 
 
 def _label_of(child: ast.AST, parent: ast.AST) -> tuple[str, ...]:
+    """Return the name under which `parent` keeps a node: its function, class, variable or key."""
     match parent:
         case ast.FunctionDef(name=name) | ast.ClassDef(name=name):
             return (name,)

@@ -127,7 +127,7 @@ def _has_come_again(attempts: Sequence[Attempted]) -> bool:
 
 
 def _first_candidates(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
-    """What a model gets before any is tuned. New features may favor another kind, so each comes again."""
+    """Return the candidates to try before tuning a model. After new features, earlier ones come again."""
     starts = space.starts(model)
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
     if not earlier or not model:
@@ -168,7 +168,7 @@ def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]], la
 
 
 def _best_gain(attempts: Sequence[Attempted]) -> float:
-    """What was measured on this code, or else the estimate."""
+    """Return the best gain measured on this code, or else the best on earlier code, as an estimate."""
     measured = _gains([past for past in attempts if not past.is_earlier])
     return max(measured or _gains(attempts), default=-inf)
 
@@ -269,7 +269,7 @@ def _ask_optuna(
 
 
 def _with_enough_trees(candidate: Candidate, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate:
-    """Half the rate needs twice the trees. Drawn by themselves, the two give mostly models that stop too early."""
+    """Scale a candidate's trees to its learning rate, from the best so far: half the rate needs twice the trees."""
     scored = [past for past in attempts if past.gain is not None]
     rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
     keys = {name: (where, name) for where, name in knobs}

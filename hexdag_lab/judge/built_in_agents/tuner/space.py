@@ -280,7 +280,7 @@ class SearchSpace:
         return {(place, name.id) for place, value in values for name in name_nodes(value)}
 
     def _own_knobs(self, index: int, params: Mapping[KnobKey, Knob]) -> dict[KnobKey, Knob]:
-        """An argument that is a node's parameter is tuned there, and one that is computed is left alone."""
+        """Return a call's tunable arguments. A node's parameter is tuned there, and a computed one not at all."""
         call, knobs = self._calls[index], dict[KnobKey, Knob]()
         for name, knob in self._knobs_of(call.family, call).items():
             written = call.arguments.get(name)

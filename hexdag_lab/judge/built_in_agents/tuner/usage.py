@@ -201,6 +201,7 @@ def _uses(model: ast.Call, statements: Sequence[ast.stmt]) -> Iterator[ast.AST]:
 
 
 def _mentions(code: ast.AST, model: ast.Call, holders: set[str]) -> bool:
+    """Whether the code has the model's constructor call, or uses one of the names that hold the model."""
     for node in ast.walk(code):
         match node:
             case ast.Name(name, ast.Load()) | ast.arg(name) | ast.Call(ast.Attribute(attr=name)) if name in holders:

@@ -41,7 +41,7 @@ def remember(connection: Connection, run: RunState, columns: Iterable[str], is_k
 
 
 def remember_approval(connection: Connection, run: RunState, proposal: str, by: str) -> None:
-    """A person's approval says yes to each column that the change newly uses."""
+    """Record a person's approval as a yes to each column that the change newly uses."""
     evidence = run.proposals[proposal].evidence
     seat = run.seats.get(by)
     if evidence is None or not evidence.new_columns or seat is None or not seat.human:

@@ -73,7 +73,7 @@ def _without_unchanged(edits: Iterable[FileEdit]) -> list[FileEdit]:
 
 
 def _read(path: Path, wanted: str) -> Document:
-    """A file that was deleted is empty, in the encoding that its text declares."""
+    """Read a file. A deleted one is an empty document, in the encoding that the `wanted` text declares."""
     if path.exists():
         return read_document(path)
     encoding = "utf-8"

@@ -141,7 +141,7 @@ class HistoryLog:
         return None if latest is None else latest.stored_code
 
     def _use_lab_of(self, connection: Connection) -> None:
-        """A store that was missing at the last read may exist now, with another folder and key."""
+        """Take the blobs, key, folder and owner from a connection. The store may be new since the last read."""
         self.shelf = Shelf(connection.shipping.blobs, connection.shipping.key)
         self.home = connection.place.home.resolve()
         self.owner = connection.owner.id
@@ -163,7 +163,7 @@ class HistoryLog:
         return head
 
     def _show_old_runs(self, connection: Connection) -> None:
-        """Reading records nothing, so the studies from before there were histories are recorded with the next event."""
+        """List the studies from before there were histories as versions. They are recorded with the next event."""
         self._old = old_versions(connection, self.path)
         for number, old in enumerate(self._old, 1):
             version = FileVersion(

@@ -93,7 +93,7 @@ class _Step:
         return code.with_settings_of(latest.stored_code)
 
     def _has_measured_code(self, connection: Connection) -> bool:
-        """Later edits, or other data, leave the pulled file without a score."""
+        """Whether the file is still as the run has measured it. Later edits or other data leave it without a score."""
         state, before = self._state, self._before
         if plan_of(state) is not None:
             return not changed_sources(state, connection.site, before.path)

@@ -66,7 +66,7 @@ def _update_text(log: HistoryLog, number: int, known: FileCode, code: FileCode) 
 
 
 def _merged(known: FileSettings, seen: FileSettings) -> FileSettings:
-    """A cell that checks only the cells above it does not see the files that those below read."""
+    """Update the known settings with those seen now. A check of the upper cells misses what the lower ones read."""
     if not seen.is_known:
         return known
     if seen.is_whole or not known.is_known:

@@ -147,7 +147,7 @@ def _save_bytes(log: HistoryLog, number: int, edits: Sequence[FileEdit]) -> bool
 
 @contextmanager
 def _create_missing(files: Iterable[Path]) -> Iterator[None]:
-    """A pull writes only files that exist, so a deleted one begins empty. It goes again if the block fails."""
+    """Create missing files as empty ones, since a pull needs them to exist, and remove them if the block fails."""
     created: list[Path] = []
     try:
         for file in files:

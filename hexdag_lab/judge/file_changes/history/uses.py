@@ -78,7 +78,7 @@ def _studies(log: HistoryLog, *, but: str) -> Iterator[RunState]:
 
 
 def _has_rows(state: RunState, test_rows: str, *, otherwise: bool) -> bool:
-    """Up to release 0.5, a study did not name its rows."""
+    """Whether a study has used these test rows; `otherwise` if it does not name its rows, as up to release 0.5."""
     plan = plan_of(state)
     if plan is None:
         return False

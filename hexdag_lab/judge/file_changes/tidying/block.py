@@ -203,13 +203,14 @@ class ModelBlock:
         return reports
 
     def _is_at_hand(self, statement: BlockStatement) -> bool:
-        """A later cell that only looks at the original model stays with it, which keeps the change short."""
+        """Whether a statement is near the model's block. A later cell that only looks at the original is not."""
         if not self.is_later(statement):
             return True
         neighbours = (neighbour for neighbour in self.statements if neighbour.text is statement.text)
         return any(neighbour.role in ("rival", "shared") or not self.is_later(neighbour) for neighbour in neighbours)
 
     def _leading_to(self, ends: Sequence[BlockStatement], among: Sequence[BlockStatement]) -> list[BlockStatement]:
+        """Return the statements `ends`, and those of `among` that set the variables which they need."""
         needed: set[FlowVariable] = set()
         leading = []
         for statement in reversed(among):
@@ -246,6 +247,7 @@ class ModelBlock:
         return runs
 
     def _continues(self, run: Sequence[BlockStatement], statement: BlockStatement) -> bool:
+        """Whether a statement can be copied together with the run above it, given what stands between them."""
         between = self._between(run[-1], statement)
         if statement.parent is not run[-1].parent or any(other.role in ("rival", "shared") for other in between):
             return False
@@ -260,7 +262,7 @@ class ModelBlock:
         return self.is_later(statement) and not is_harmless
 
     def _anchor_of(self, run: Sequence[BlockStatement]) -> BlockStatement:
-        """The plots of the original model stay with its block."""
+        """Return the statement after which a run's copy goes: below the original model's plots and reports."""
         anchor = run[-1]
         for below in self.statements[self.statements.index(anchor) + 1 :]:
             if (below.text, below.parent) != (anchor.text, anchor.parent) or below.role not in ("own", "neutral"):

@@ -89,6 +89,7 @@ def _listed_as(flow: ModelFlow, site: ModelSite) -> ast.expr:
 
 
 def _stays_a_model(flow: ModelFlow, text: ParsedCode, node: ast.expr) -> bool:
+    """Whether the calls around a model only wrap it, and do not turn it into predictions or a score."""
     for call in (outer for outer in text.around(node) if isinstance(outer, ast.Call)):
         function = flow.function_of(call)
         if function is None and not _WRAPS_MODEL.fullmatch(called_name(call)):

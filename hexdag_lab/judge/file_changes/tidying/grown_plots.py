@@ -72,7 +72,7 @@ def _has_longer_list(new: ast.expr, old: ast.expr) -> bool:
 
 
 def _follow(statement: ast.stmt, grown: dict[str, str]) -> None:
-    """A copy, a part of the rows or the correlations of a grown table have grown too."""
+    """Update `grown` for an assignment: a copy, some rows or the correlations of a grown table have grown too."""
     if not isinstance(statement, ast.Assign):
         return
     sources: dict[str, str] = {}
@@ -88,7 +88,7 @@ def _follow(statement: ast.stmt, grown: dict[str, str]) -> None:
 
 
 def _origin_of(value: ast.expr, position: int) -> ast.expr:
-    """A split returns two parts of each argument, so `y_test` does not come from `X`."""
+    """Return the expression from which an unpacked value comes. In a split, `y_test` comes from `y`, not `X`."""
     if isinstance(value, ast.Call) and called_name(value) == "train_test_split" and position // 2 < len(value.args):
         return value.args[position // 2]
     return value
@@ -115,6 +115,7 @@ def _source_of(node: ast.expr, grown: dict[str, str]) -> str:
 
 
 def _drawn_by(statement: ast.stmt, grown: dict[str, str]) -> str:
+    """Return the extended list or table whose columns a statement plots, or "" if there is none."""
     calls = [node for node in ast.walk(statement) if isinstance(node, ast.Call)]
     if isinstance(statement, ast.For):
         draws = any(called_name(call).endswith(("plot", "hist", "scatter")) for call in calls)

@@ -164,7 +164,7 @@ def _move_import(
 
 
 def _relatives_in(block: Sequence[ImportStatement], line: str) -> Sequence[ImportStatement]:
-    """However the user orders and groups the imports, the new one stands with those from its package."""
+    """Return the imports from the same package as `line`, with which it should stand, or else the whole block."""
     package = line.split()[1].partition(".")[0]
     relatives = [node for node in block if isinstance(node, ast.ImportFrom) and _has_package([node], package)]
     return relatives if relatives and line.startswith("from ") else block

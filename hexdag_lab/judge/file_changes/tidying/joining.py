@@ -179,7 +179,7 @@ class _BlockWriter:
         return _CopiedStatement(statement, re.sub(r"\n\s*\n", "\n\n", above), code + ("" if has_news else remark))
 
     def _printing(self, statement: BlockStatement) -> list[TextEdit]:
-        """A notebook shows only the last value of a cell."""
+        """Return the edits that print a cell's last value, since a notebook displays only one."""
         if not (statement.is_displayed and statement.node is statement.text.statements[-1]):
             return []
         node = statement.node
@@ -238,6 +238,7 @@ class _BlockWriter:
         return JoinedCode(code, self._names, list(self._twins(insertions, edits, code)))
 
     def _restore(self, original: ModelSite) -> tuple[ParsedCode, TextEdit]:
+        """Return the edit that puts the original model back in the place of the new one."""
         text, call = self._model.new.text, self._model.new.call
         new = text.statement_of(call)
         old = original.text.statement_of(original.call)
@@ -264,6 +265,7 @@ class _BlockWriter:
             yield new[0].text, TextEdit(*span(new[0].text.text, new[0].node), text.source(old))
 
     def _of_followers(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
+        """Yield the renaming edits within the statements that save or use the final model."""
         statements = self._block.statements
         for statement, below in zip(statements, [*statements[1:], None], strict=True):
             if statement in self._block.followers:
@@ -339,7 +341,7 @@ def _lines_span(statement: BlockStatement) -> tuple[int, int]:
 
 
 def _end_of(anchor: BlockStatement) -> int:
-    """The comments that end the user's cell stay with its block."""
+    """Return the offset at which a block ends, including the comments that end its cell."""
     end = _lines_span(anchor)[1]
     is_last = anchor.node is anchor.text.statements[-1] and len(anchor.text.pieces) == 1
     return max(end, len(anchor.text.text.rstrip())) if is_last else end

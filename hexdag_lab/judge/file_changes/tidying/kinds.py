@@ -140,6 +140,7 @@ def _has_other_meaning(word: str, rest: str) -> bool:
 
 
 def _stands_alone(text: str, start: int, end: int) -> bool:
+    """Whether a match is a word of its own, also within a name such as `bestLasso`."""
     before = text[:start]
     word = text[start:end]
     after = text[end:]

@@ -88,7 +88,7 @@ def _strings_in(text: ParsedCode) -> Iterator[CodeString]:
 
 
 def _is_setting(model: ReplacedModel, string: CodeString) -> bool:
-    """A library reads it, as in `kernel="linear"`."""
+    """Whether a string is an option that a library reads, as in `kernel="linear"`."""
     parent = string.text.parents.get(string.node)
     if isinstance(parent, ast.keyword) and parent.arg in _SETTING_KEYWORDS:
         return True
@@ -224,7 +224,7 @@ def _next_to_append(model: ReplacedModel, string: CodeString) -> ModelSet | None
 
 
 def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int) -> ModelSet:
-    """A list of names goes with a list of the same length that has the models or their scores."""
+    """Return the models that a name in a list stands for, from lists of the same length with models or scores."""
     lists = (node for text in model.code for node in text.nodes if isinstance(node, ast.List | ast.Tuple))
     beside = model.flow.models_of(*(other.elts[index] for other in lists if len(other.elts) == len(names.elts)))
     if model.is_about_new(beside) or model.namesakes:
@@ -266,7 +266,7 @@ def _new_key(model: ReplacedModel, key: str, taken: Collection[str]) -> str:
 def _rename_key(
     model: ReplacedModel, uses: list[CodeString], new: str, result: RenamedLabels, entry: str | None
 ) -> None:
-    """A key changes everywhere or nowhere, unless it also names another model and each use shows which it means."""
+    """Rename a key in all its uses or none. If it also names another model, each use must show which it means."""
     key = uses[0].key
     named = {use: _models_named(model, use) for use in uses}
     if key != entry and any(models and not model.is_about_new(models) for models in named.values()):

@@ -46,7 +46,7 @@ def shift_positions(
 
 
 def _shift_index(index: int, position: int, count: int) -> int:
-    """An index that meant the scored model now means the new one, as its key does in a dict."""
+    """Return an index into the longer list. One that meant the scored model now means the new, last one."""
     if index >= 0:
         return count if index == position else index
     return -1 if index + count == position else index - 1

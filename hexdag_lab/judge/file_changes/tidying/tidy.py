@@ -196,7 +196,7 @@ def _rename(
 def _place_before(
     plan: FilePlan, key: RegionKey, line: int | None, code: Sequence[ParsedCode], before: Sequence[ParsedCode]
 ) -> Place:
-    """The user reads a finding beside the file as it is."""
+    """Convert a line of the changed code to its place in the present file, beside which the user reads a finding."""
     if line is not None:
         text, old = next(pair for pair in zip(code, before, strict=True) if pair[0].key == key)
         line = text.line_before(line, old)

@@ -159,7 +159,7 @@ def _judge_loop(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvalu
 
 
 def _count_tries(turns: list[SeenEvaluation]) -> tuple[int, TriedSetting | None]:
-    """What differs between the turns; None for a few kinds of model, and for a learning curve."""
+    """Return the number of tries and what they vary; None for a few kinds of model, and for a learning curve."""
     models = [turn.score.model for turn in turns if turn.score.model is not None]
     by_class: dict[type, set[object]] = {}
     for model in models:
@@ -191,7 +191,7 @@ def _are_nested(predictions: list[Array]) -> bool:
 
 
 def _is_picked(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvaluation], tried: TriedSetting) -> bool:
-    """A loop picks nothing if it only watches the training, or draws a curve for a model that is fixed already."""
+    """Whether the file picks a loop's best turn, and does not just watch the training or draw a curve."""
     last = turns[-1].score
     if last.framework or _takes_the_best(checked, last):
         return True
@@ -263,7 +263,7 @@ def _takes_the_best(checked: CheckedRun, score: SeenScore) -> bool:
 
 
 def _is_pick(call: ast.Call) -> bool:
-    """Along an axis, `argmax` only turns probabilities into classes."""
+    """Whether a call sorts or picks the best. Along an axis, `argmax` only turns probabilities into classes."""
     has_axis = any(keyword.arg in ("axis", "dim") for keyword in call.keywords)
     has_axis |= any(ast.unparse(argument) in ("1", "-1") for argument in call.args)
     name = ast.unparse(call.func).rpartition(".")[2]
@@ -282,7 +282,7 @@ def _keeps_best(node: ast.AST) -> bool:
 
 
 def _judge_splits(main: SeenEvaluation, turns: list[SeenEvaluation]) -> Finding | None:
-    """A loop over seeds of the split, after which the file scores the split that has done best."""
+    """Return a warning if a loop tries seeds of the split, and the file then scores the best split."""
     best = _best_of(turns)
     if len(turns) < MIN_SPLITS or best is None or main.score.moment.clock <= turns[-1].score.moment.clock:
         return None
@@ -360,6 +360,7 @@ def _check_stopping(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Findi
 
 
 def _watches(fit: SeenFit, labels: Array) -> bool:
+    """Whether a fit gets these labels as validation data, as in `eval_set`."""
     watched = [value for name, value in fit.keywords.items() if name.endswith(_VALIDATION_KEYWORDS)]
     watched = [value for value in watched if length(value) or hasattr(value, "get_label")]
     if not watched:
@@ -380,7 +381,7 @@ def _has_labels(watched: Any, labels: Array) -> bool:
 
 
 def _validating_callbacks(fit: SeenFit) -> list[Any]:
-    """One of Keras may monitor the loss of the training rows instead."""
+    """Return a fit's callbacks, except those of Keras that monitor the training rows."""
     callbacks: list[Any] = []
     for name, value in fit.keywords.items():
         if name.endswith("callbacks"):

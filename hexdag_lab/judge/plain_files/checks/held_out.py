@@ -68,7 +68,7 @@ def _are_main_rows_unknown(checked: CheckedRun, rows: RunRows) -> bool:
 
 
 def _is_baseline(sides: Sides) -> bool:
-    """A dummy beside the user's model learns nothing about single rows, so it scores about the same on any."""
+    """Whether the model is a dummy beside the main one, which scores about the same on any rows."""
     package = type(predictor_of(sides.estimator)).__module__
     return package == "sklearn.dummy" and not sides.is_main
 
@@ -171,7 +171,7 @@ def _validates(sides: Sides) -> bool:
 
 
 def _may_be_held_out(evaluation: SeenEvaluation, seen: list[Sides]) -> bool:
-    """A formula that averages any difference counts as a score, but it needs a model to be one of test rows."""
+    """Whether a score may be of test rows. A formula that averages a difference needs a model for that."""
     if evaluation.candidate is not None:
         return True
     if evaluation.score.call.is_implied and evaluation.use is None:

@@ -130,7 +130,7 @@ class _FeatureSearch:
         return values is None or are_alike(numbers_of(values), numbers_of(test.labels))
 
     def _made_of_label(self, key: Any, label: str) -> list[Assignment]:
-        """The last assignment counts, since it may replace the column."""
+        """Return a feature's last assignment, which may replace earlier ones, if it is computed from the label."""
         name = self.columns.names.get(key, label)
         assignments = self._origins.of_column(name)[-1:] if name != label else []
         if not assignments:
@@ -154,7 +154,7 @@ class _FeatureSearch:
         return self._forms[label]
 
     def _windows(self, label: str) -> _Twin:
-        """The code shows that there are windows, and the values that no shift has followed."""
+        """Find the features that are rolling windows of the label without a shift, by their code and values."""
         calls = self._origins.calls_of(windows.METHODS)
         read = {name for table in rows_of(self._checked).sources for name in column_names(table)}
         own = [key for key, name in self.columns.names.items() if name not in read or self._origins.of_column(name)]
@@ -208,7 +208,7 @@ class _FeatureSearch:
         return bool(name) and self._sides.train.has_column_of_labels(name)
 
     def _are_features_lags(self) -> bool:
-        """The file shifts the whole table of features, and leaves the labels in place."""
+        """Whether the file shifts the whole table of features, and leaves the labels in place."""
         features = self._argument(0)
         labels = self._argument(1)
         if features is None or labels is None:
@@ -223,7 +223,7 @@ class _FeatureSearch:
         return _Twin(keys or self._terms_of_score(behind, parents, labels), _COMPUTED)
 
     def _terms_of_score(self, behind: set[str], parents: dict[Any, Array], labels: Array) -> list[Any]:
-        """The file adds features up, cuts the classes out of the sum, and drops only the sum."""
+        """Return the features whose sum the file cuts into the classes, if it then drops only the sum."""
         if len(parents) < 2:
             return []
         table = self._sides.train.columns.take(self.columns.rows)

@@ -147,7 +147,7 @@ def _shares_column(output: Any, fit: SeenFit, sides: Sides) -> bool:
 
 
 def _uses_labels(fit: SeenFit) -> bool | None:
-    """A scaler accepts labels, and ignores them. So a step is fitted on true and on shuffled ones; None if it fails."""
+    """Whether a step's output changes with shuffled labels, which a scaler ignores. None if the fit fails."""
     from sklearn.base import clone
 
     rows = spread_rows(length(fit.features), MAX_PROBED_ROWS)
@@ -173,7 +173,7 @@ def _uses_labels(fit: SeenFit) -> bool | None:
 
 
 def _weights_of(step: Any) -> Any:
-    """What a selector goes by. Of a few columns, shuffled labels may select the same by chance."""
+    """Return the scores by which a selector picks. Of few columns, shuffled labels may pick the same by chance."""
     inner = getattr(step, "estimator_", None)
     return getattr(step, "scores_", getattr(inner, "coef_", getattr(inner, "feature_importances_", 0)))
 

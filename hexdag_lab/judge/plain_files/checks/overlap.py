@@ -129,7 +129,7 @@ def _is_worth_measuring(sides: Sides, copied: list[Finding]) -> bool:
 
 
 def _above_study(checked: CheckedRun, candidate: ScoreCandidate | None) -> Resampling | None:
-    """The resampling for which a study would try no table."""
+    """Return the resampling above a score's split, if any, because of which a study would try no table."""
     if candidate is None or not checked.trace.resamplings:
         return None
     splitter = candidate.splitter
@@ -181,7 +181,7 @@ def _report_copies(sides: Sides, copies: Copies) -> Finding:
 
 
 def _score_without(sides: Sides, is_copy: Array) -> float | None:
-    """One fold of a cross-validation would be no match for the mean."""
+    """Return the score without the duplicated rows. None for a cross-validation, where one fold is not the mean."""
     evaluation = sides.evaluation
     if evaluation is None or sides.fit is None or (evaluation.candidate and len(evaluation.candidate.calls) > 1):
         return None

@@ -135,7 +135,7 @@ def _telling_ids(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
 
 
 def _whole_groups(ids: Array, hashes: Array) -> RowNumbers:
-    """A sample in which ids still repeat. Copies of rows would make any column look like an id."""
+    """Return a sample of rows in which ids still repeat, without copies, which make any column look like an id."""
     rows = np.flatnonzero(~pd.Series(hashes).duplicated())
     if len(rows) <= MAX_ROWS:
         return rows

@@ -43,7 +43,7 @@ def find_changed_labels(checked: CheckedRun, sides: Sides, sources: list[Any]) -
 
 
 def _find_replaced_labels(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iterator[Finding]:
-    """Nearly all values are as often there as in the data files, but a limit or a mean is there more often."""
+    """Yield a warning if labels were capped or filled in: a few values are more frequent than in the data files."""
     labels = sides.test.labels
     if sides.is_split and sides.train.labels.dtype.kind in "iuf":
         labels = np.concatenate([sides.train.labels, labels])

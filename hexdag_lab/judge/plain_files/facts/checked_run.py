@@ -124,7 +124,7 @@ class CheckedRun:
         return SeenEvaluation(score, position, use, fit, candidate)
 
     def _fit_of_original(self, use: SeenUse) -> SeenFit | None:
-        """A model that the file has saved and loaded again is another object, which predicts as the fitted one."""
+        """Return the fit of the model of which this one is a saved and loaded copy, known by its predictions."""
         flow = self.trace.flow
         if any(fit.estimator is use.estimator for fit in flow.fits):
             return None
@@ -138,7 +138,7 @@ class CheckedRun:
         return None
 
     def _use_behind(self, score: SeenScore) -> SeenUse | None:
-        """The latest whose output the metric gets. If there is none, the model's last with as many rows."""
+        """Return the latest prediction whose output the metric gets, or else the model's last with as many rows."""
         if score.validation is not None:
             return None
         arguments = score.call.arguments
@@ -187,7 +187,7 @@ def _count_rows(use: SeenUse) -> int:
 
 
 def _labels_position(score: SeenScore, use: SeenUse | None) -> int:
-    """The labels come first, unless only the first argument is made of the model's output."""
+    """Return which argument has the labels: the first, unless only that one is made of the model's output."""
     if use is None:
         return 0
     if use.output is None:  # a custom `evaluate` gets the features first

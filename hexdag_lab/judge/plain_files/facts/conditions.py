@@ -95,6 +95,7 @@ class ConditionReader:
         return self._of_all(ast.iter_child_nodes(node), steps)
 
     def _of_call(self, call: ast.Call, steps: int) -> set[str]:
+        """Return the names that a call in a condition reads, if it is of a kind that goes by their values."""
         match call:
             case ast.Call(func=ast.Attribute(attr="col"), args=[ast.Constant(value=str(name))]):
                 return {name}

@@ -115,7 +115,7 @@ class RowComparison:
         return pd.concat([frame_of(train.features), frame_of(test.features)], ignore_index=True).dropna(axis=1)
 
     def _has_words(self) -> bool:
-        """One-hot rows all have as many entries; documents do not."""
+        """Whether the features are a sparse matrix of words. Unlike one-hot rows, documents differ in their entries."""
         features = self._sides.train.features
         if not hasattr(features, "tocsr"):
             return False

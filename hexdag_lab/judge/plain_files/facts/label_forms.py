@@ -105,6 +105,7 @@ def formula_of(columns: Columns, labels: Array) -> list[Any]:
 
 
 def _gives(one: Array, other: Array, labels: Array) -> bool:
+    """Whether the labels are the sum, difference, product or ratio of two columns."""
     # A small term beside a strong predictor would be lost in a tolerance that is relative to the label alone.
     with np.errstate(all="ignore"):
         sums = np.array([one + other, one - other, other - one])

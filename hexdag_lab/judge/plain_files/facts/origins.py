@@ -259,7 +259,7 @@ def _chain_of(value: ast.AST) -> Iterator[ast.AST]:
 
 
 def _has_shift(value: ast.AST) -> bool:
-    """A shift within an argument, as in `df.assign(lag=df.sales.shift())`, leaves the table's rows in place."""
+    """Whether a chain of calls shifts its table. One in an argument, as in `assign(lag=x.shift())`, does not."""
     calls = (link for link in _chain_of(value) if isinstance(link, ast.Call))
     return any(getattr(call.func, "attr", "") == "shift" for call in calls)
 

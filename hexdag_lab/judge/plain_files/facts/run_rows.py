@@ -130,7 +130,7 @@ class _SideFinder:
         return None if use is None else self._of_use(use, splitter.labels[turn.test], None)
 
     def _of_split(self, evaluation: SeenEvaluation) -> Sides | None:
-        """The split tells the rows of a blend of models, or of a hand-written formula, but not their features."""
+        """Take the rows from the split alone, for a blend or a formula, whose features are not known."""
         if evaluation.candidate is None:
             return None
         splitter = evaluation.candidate.splitter

@@ -164,6 +164,7 @@ class TrainingTable(NumberTable):
         return steps
 
     def _made_by(self, call: Transform) -> dict[int, int]:
+        """Map each of our columns that a transformer's call has made to its position in that call's output."""
         if not is_narrow(call.features):
             return {}
         columns = self._columns_in(call.output) or self._columns_with_values_of(call)

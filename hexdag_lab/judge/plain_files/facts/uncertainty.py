@@ -122,6 +122,7 @@ def _of_jackknife(evaluation: SeenEvaluation, scoring: Scoring, value: float) ->
 
 
 def _around(scoring: Scoring, value: float, margin: float) -> Uncertainty | None:
+    """Return the interval of `margin` around a score, within the metric's limits; None if it has no width."""
     if not margin > 0 or are_close(value, value + 1000 * margin):  # rows that all agree do not tell the spread
         return None
     perfect = scoring.perfect_value()

@@ -97,7 +97,7 @@ class CodeText:
         return SpanEdit(self.key, end - len(method.attr), end, name)
 
     def _span_of_lines(self, statement: ast.stmt) -> tuple[int, int]:
-        """Raises `CannotFix` if the statement shares a line with another."""
+        """Return the offsets of a statement's whole lines, or raise `CannotFix` if it shares one with another."""
         start = self._starts[statement.lineno - 1]
         end = self._starts[statement.end_lineno or statement.lineno]
         before = self.text[start : self.start(statement)]

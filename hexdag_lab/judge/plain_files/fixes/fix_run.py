@@ -71,7 +71,7 @@ def _run_ids(path: Path) -> Iterator[str]:
 
 
 def _is_of_file(state: RunState, path: Path, owner: str) -> bool:
-    """A file that is gone may have moved here, together with its lab."""
+    """Whether a run is the owner's open run of fixes for this file, or for one that is gone and may be this one."""
     if state.finished or state.owner != owner or list(state.dag.nodes) != [CELLS] or not state.defined_in:
         return False
     return Path(state.defined_in) == path or not Path(state.defined_in).exists()
@@ -128,7 +128,7 @@ def _same_fix(state: RunState, code: FileCode, fixed: FileCode) -> Proposal | No
 
 
 def _warn_if_not_pulled(state: RunState, path: Path) -> None:
-    """The next fix was measured without the approved one, so a pull must not write both."""
+    """Warn if an approved fix is not in the file. The next was measured without it, and so takes its place."""
     from hexdag_lab.lab.pull.pull import has_version  # libcst is slow to load
 
     last = state.proposals.get(state.versions[-1].proposal or "")

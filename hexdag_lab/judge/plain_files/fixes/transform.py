@@ -36,6 +36,7 @@ def write(code: UserCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
 
 
 def _name_first(code: UserCode, first: WrittenCall, creation: ast.Call) -> tuple[str, list[SpanEdit]]:
+    """Return a name for the first transformer, and the edits that assign it one if it has none."""
     statement = first.statement
     if isinstance(statement, ast.Assign) and statement.value is first.node and first.method.attr == "fit":
         return first.text.code(statement.targets[0]), []
@@ -47,7 +48,7 @@ def _name_first(code: UserCode, first: WrittenCall, creation: ast.Call) -> tuple
 
 
 def _check_reach(first: WrittenCall, call: WrittenCall, name: str) -> None:
-    """A variable of one function means nothing in another, unless the file already uses it there."""
+    """Raise `CannotFix` unless the first transformer's variable is known where `call` stands."""
     is_known = first.scope in (call.scope, "") or call.text.code(call.method.value) == name
     if not is_known:
         raise CannotFix

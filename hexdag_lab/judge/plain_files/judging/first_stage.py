@@ -297,7 +297,7 @@ def check_file(
 
 @contextmanager
 def _keeping_answers(process: CellProcess, table: AnswerTable) -> Iterator[None]:
-    """What the file has paid for is kept, also if it fails or is interrupted."""
+    """Store the answers that the file has paid for when the block ends, also after a failure or an interrupt."""
     try:
         yield
     finally:

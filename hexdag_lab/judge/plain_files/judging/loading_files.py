@@ -111,7 +111,7 @@ def _with_findings(result: FileCheck, request: FileRequest, use: SavedModelUse, 
 
 
 def _proven_mismatch(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
-    """The loader spells out the inputs of an earlier version."""
+    """Return a warning if the loading file spells out the inputs of an earlier version."""
     new = use.inputs
     for old in use.before:
         if loader.scales and not new.steps and any("Scaler" in step for step in old.steps):

@@ -167,7 +167,7 @@ def _count(result: CheckOutcome, *states: str) -> Counter[str]:
 
 
 def _open_questions(result: CheckOutcome) -> Counter[str]:
-    """A check that no longer runs has not shown that the mistake is gone."""
+    """Count the findings that have failed, warned or not run. A check that did not run has cleared nothing."""
     return _count(result, "failed", "warned", "not_run")
 
 

@@ -143,7 +143,7 @@ def _first_lines(file: PlainFile, cells: dict[int, str]) -> Iterator[tuple[int, 
 
 
 def _packages_of(recorded: RecordedRun) -> tuple[str, ...]:
-    """The sandbox's server imports these once, and not each experiment."""
+    """Return the installed libraries that the file imports, which the sandbox's server loads once for all runs."""
     nodes: list[ast.AST] = [statement.node for statement in recorded.request.file.statements()]
     nodes += [node for text in recorded.module_texts.values() for node in statements_of(text)]
     uses = modules_imported([part for node in nodes for part in ast.walk(node)])

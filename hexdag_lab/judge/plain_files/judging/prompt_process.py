@@ -66,7 +66,7 @@ class TracedRun(VariantRun):
         tracer.scores = self.trace.scores
 
     def _needed_statements(self) -> set[int]:
-        """What a statement prints may be the score."""
+        """Return all statements, since whatever one prints may be the score."""
         return set(range(len(self.statements)))
 
     def _execute(self, index: int) -> BaseException | None:
@@ -79,7 +79,7 @@ class TracedRun(VariantRun):
         return attempt(statement._replace(node=node), self._names)
 
     def _is_below_all_scores(self, index: int) -> bool:
-        """A failure below the last call only matters if no score is found above it."""
+        """Whether a statement is below the last model call, where a failure matters only without a score above."""
         calls = self._tracer.calls
         return bool(calls) and (calls[-1].point.statement < index or self.has_exited_at(index))
 
@@ -151,7 +151,7 @@ def _replay(
 
 
 def _stand_in_for(request: ModelRequest, answers: RecordedAnswers) -> CallHandle:
-    """Any answer of the same kind lets the code go on to its other requests, so that they can be priced."""
+    """Return a recorded answer of the same kind, so that the code goes on and its other requests can be priced."""
     is_stream = bool(request.body.get("stream"))
     for call, *_ in answers.values():
         if (
@@ -182,7 +182,7 @@ def _prepare(recorded: RecordedRun) -> str:
 
 
 def _skip_sleeps() -> None:
-    """A file waits for the provider's rate limit, and its SDK before a retry. A replay needs neither."""
+    """Make all sleeps return at once. A replay need not wait for a rate limit, or before a retry."""
     sleep = time.sleep
     sleep_async = asyncio.sleep
     vars(time)["sleep"] = lambda seconds: sleep(0)

@@ -41,7 +41,7 @@ class VersionStanding:
         self.candidates = [] if is_base_named else self._latest_accepted
 
     def _without_undone(self, accepted: list[FileVersion]) -> list[FileVersion]:
-        """A version that has only changed `.env` or the like is no base once that change is taken back."""
+        """Drop the latest accepted version if it has only changed `.env` or the like, and that is taken back."""
         if len(accepted) < 2:
             return accepted
         latest, before = accepted[:2]

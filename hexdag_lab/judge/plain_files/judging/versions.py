@@ -252,7 +252,7 @@ class VersionJudge:
         return compared._replace(comparison=replace(comparison, go_back_to=go_back_to))
 
     def _doubt_change_of_data(self, comparison: BaseComparison, read: Files) -> BaseComparison:
-        """A pull request that changes only data is not harmless just because both versions have read today's."""
+        """Make the verdict "unchecked" if only the data differs from the git base, since both runs read today's."""
         is_same = comparison.keep_reason == "same" or comparison.evidence.why == SAME_PREDICTIONS
         if not is_same or self._base is None or self._base.revision is None:
             return comparison
@@ -284,7 +284,7 @@ class VersionJudge:
         return check_key(self._request, code, base, self._standing.accepted_numbers, saved_score)
 
     def _code_to_run(self, base: BaseCode) -> BaseCode:
-        """A cell checks only the cells above it, so the base must end at the same place."""
+        """Cut the base off where the checked cells end, since a cell checks only the cells above it."""
         last = max(self._request.file.texts, default=0)
         if last == max(self._code.cells, default=0):
             return base
@@ -323,7 +323,7 @@ class VersionJudge:
             self._do_without_history(error)
 
     def _do_without_history(self, error: Exception) -> None:
-        """The report matters more than its record, as in a folder that the user cannot write."""
+        """Remark that the check is not recorded, as in a folder that the user cannot write. The report still comes."""
         text = f"This check is not kept in the file's history: {error}"
         self._remarks.append(remark("history", text, "work in a folder that you can write, or name another store"))
 

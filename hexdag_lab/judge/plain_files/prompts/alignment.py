@@ -141,7 +141,7 @@ def direction_by_name(code: str) -> Direction:
 
 
 def _ranked(items: Sequence[T], ranks: Sequence[float]) -> list[T]:
-    """The highest rank first. Equal ones keep their order."""
+    """Sort the items with the highest rank first. Equal ones keep their order."""
     return [items[number] for number in sorted(range(len(items)), key=lambda number: -ranks[number])]
 
 

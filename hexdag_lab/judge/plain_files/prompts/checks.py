@@ -128,7 +128,7 @@ def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
 
 
 def _wordy(facts: PassFacts, rows: list[AnsweredRow]) -> Iterator[Finding]:
-    """Where each row has a label of its own, only an answer that has the right one is known to be unparsed."""
+    """Yield a warning if answers have the right label but count as wrong. This serves rows with unique labels."""
     wrong = (row for row in rows if row.mark == facts.scored.worst_mark)
     wordy = [row for row in wrong if mentions(row.answer, row.label) and mentions(row.prediction, row.label)]
     # An answer that weighs each option, or quotes its passage, has the label without giving it.
@@ -308,7 +308,7 @@ def _is_unseeded_draw(node: ast.AST, seeded: frozenset[str]) -> bool:
 
 
 def _is_used(statement: CodeStatement) -> bool:
-    """A sample that is only shown changes nothing."""
+    """Whether a statement keeps its value. A sample that is only shown changes nothing."""
     return not isinstance(statement.node, ast.Expr)
 
 

@@ -82,7 +82,7 @@ class FileScores:
     # -- naming
 
     def _name_scores(self, scores: list[AlignedScore]) -> list[NamedScore]:
-        """The same marks pass through many expressions. The first that compares them stands for all."""
+        """Name the distinct scores. Of expressions with the same marks, the first that compares stands for all."""
         distinct: dict[object, NamedScore] = {}
         for score in sorted(scores, key=self._rank_of_twin):
             named = self._name(score)

@@ -72,7 +72,7 @@ def _within_limits(interval: tuple[float, float] | None, scored: ScoredPass) -> 
 
 
 def _wilson_interval(share: float, count: int) -> tuple[float, float]:
-    """Unlike the t interval, it has a width if all rows are right."""
+    """Return Wilson's interval for a share. Unlike the t interval, it has a width if all rows are right."""
     centre = (share + Z**2 / (2 * count)) / (1 + Z**2 / count)
     margin = Z * sqrt(share * (1 - share) / count + Z**2 / (4 * count**2)) / (1 + Z**2 / count)
     # Rounding leaves 1e-18 where no row is right.
@@ -164,7 +164,7 @@ def _by_input(rows: Sequence[AnsweredRow]) -> dict[tuple[str, int], AnsweredRow]
 
 
 def _as_counted(row: AnsweredRow, scored: ScoredPass) -> AnsweredRow:
-    """A request that the server rejects is a wrong answer, whatever the code makes of the error."""
+    """Return a row as a wrong answer if its request has failed, whatever the code makes of the error."""
     if not row.failure or row.mark == scored.worst_mark:
         return row
     wrong: Scalar = None

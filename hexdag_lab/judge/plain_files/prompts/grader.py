@@ -173,6 +173,8 @@ def _around(node: ast.AST, statement: ast.stmt) -> ast.AST:
 
 
 def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[CodePosition]) -> str:
+    """Return the dump of a node in which the calls that ask the model are replaced by `...`."""
+
     class Holes(ast.NodeTransformer):
         def visit_Call(self, call: ast.Call) -> ast.AST:
             if position_of(statement.file, call) in asking and not _has_own_loop(call):

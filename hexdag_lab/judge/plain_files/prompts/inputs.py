@@ -112,7 +112,7 @@ def _is_picked_from(column: _InputColumn, larger: _InputColumn, prompts: PromptI
 
 
 def _has_whole_batches(column: _InputColumn, firsts: _InputColumn, tracer: ValueTracer) -> bool:
-    """The first row of each batch tells the requests apart as well as all do. A metric shows how many there are."""
+    """Whether `column` has all rows and `firsts` only each batch's first, as the length of a metric's input shows."""
     counts = {len(seen.call.arguments[0]) for seen in tracer.metrics}
     is_counted = len(column.values) in counts and len(firsts.values) not in counts
     return is_counted and column.asked.keys() > firsts.asked.keys()
@@ -165,7 +165,7 @@ def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
 
 
 def _is_vocabulary(part: _InputColumn, column: _InputColumn) -> bool:
-    """45 texts that each have one of three words are 45 rows, and not 15 prompts for each of three."""
+    """Whether `part` is just a few words within the rows: 45 texts with one of three words are 45 rows, not 3."""
     texts_for_each = len(column.asked) / len(part.asked)
     return texts_for_each > max(len(part.asked), 2 * MAX_PROMPTS_FOR_ROW)
 

@@ -114,6 +114,7 @@ def _keys_of(path: FieldPath) -> frozenset[Any]:
 def _known_early(
     source: RowSource, inputs: list[Scalar], values: list[Scalar], asked_at: Mapping[str, int]
 ) -> dict[str, Scalar]:
+    """Return each row's value by its input, if the file has had it before it asked the model about that row."""
     known: dict[str, Scalar] = {}
     for text, value, clock in zip(inputs, values, source.clocks, strict=True):
         if isinstance(text, str) and clock < asked_at.get(text, -1):
@@ -224,7 +225,7 @@ class LabelFalsifier:
         return value
 
     def _first_new(self, value: Any, length: int) -> int:
-        """A loop looks at the same table in each turn, and a list may grow in each."""
+        """Return the index of a collection's first unseen item, and mark all as seen. A loop revisits its lists."""
         _, done = self._done.get(id(value), (None, 0))
         self._done[id(value)] = value, length  # the reference keeps its id from being used again
         return min(done, length)

@@ -82,6 +82,7 @@ def find_marks(rows: RowMap, printed: PrintedNumbers) -> list[MarkColumn]:
 
 
 def _as_printed(column: MarkColumn, printed: PrintedNumbers) -> MarkColumn | None:
+    """Return the marks with their scale if the file has printed their mean; otherwise None."""
     count = fsum(column.points) or len(column.marks)
     shown = printed.find_mean(fsum(column.marks), count, column.since)
     if shown is None:
@@ -188,6 +189,7 @@ def _column_of(values: Any) -> list[Scalar]:
 
 
 def _of_tables(rows: RowMap) -> Iterator[MarkColumn]:
+    """Yield each column of each table that the run has seen as possible marks."""
     for site, point, columns in rows.tracer.tables:
         inputs = max(columns.values(), key=lambda values: len(rows.inputs_in(values)))
         has_inputs = len(rows.inputs_in(inputs)) == len(set(inputs))
@@ -284,6 +286,7 @@ class _TermSearch:
             yield self._column(sites, key, sums, iterations)._replace(points=points)
 
     def _terms(self, values: Sequence[tuple[Scalar, RunPoint]]) -> dict[Hashable, Terms]:
+        """Group an expression's values, as marks, by their sweep and their iteration."""
         sweeps: dict[Hashable, Terms] = defaultdict(dict)
         for mark, (_, point) in zip(_marks_of([value for value, _ in values]), values, strict=True):
             if mark is not None and (place := self._place_of(point)) is not None:

@@ -65,7 +65,7 @@ def probe(rows: RowMap, score: AlignedScore, replay: FileReplay, max_rows: int) 
 
 
 def _candidates(rows: RowMap, score: AlignedScore) -> Iterator[tuple[LabelField, bool]]:
-    """Where the answers prove nothing, a field may still equal what the code makes of them in just the right rows."""
+    """Yield the label fields with whether each is proven, by the answers or the code's comparison; proven first."""
     unproven = []
     for label, is_proven in score.fields:
         if is_proven or _find_compared(rows, score, label) is not None:
@@ -230,6 +230,7 @@ class _ProbeRun:
             yield stack, self._calls[rarest]
 
     def _answer_again(self, call: RecordedCall) -> RecordedCall:
+        """Answer a repeated request: as recorded if the labels are false, else mostly with the rarest answer."""
         number = self._numbers[id(call)]
         self._repeated.add(number)
         if self._falsifier is not None:

@@ -92,7 +92,7 @@ class _PassReader:
         self._scores = FileScores(file, rows, self._graded(scores), self._judge_calls)
 
     def _find_judge_calls(self) -> frozenset[int]:
-        """A judge's request changes with the label or the answer, and follows a call that does not."""
+        """Return the judge's calls: those that change with the label or answer, and follow one that does not."""
         rows = self._rows
         changed = self._probed.changed_calls
         answered: set[str] = set()
@@ -115,6 +115,7 @@ class _PassReader:
         return frozenset(number for sweep in rating for numbers in sweep.calls.values() for number in numbers)
 
     def _rates(self, later: CallSweep, earlier: CallSweep) -> bool:
+        """Whether nearly each request of `later` quotes its row's `earlier` answer, and gets a number back."""
         prompts = self._rows.prompts.prompts
         rated = 0
         for text in later.calls.keys() & earlier.calls.keys():
@@ -138,6 +139,7 @@ class _PassReader:
         return not earlier or any(mentions(prompt, word) for answer in earlier for word in answer.split() or [""])
 
     def _graded(self, scores: list[AlignedScore]) -> list[AlignedScore]:
+        """Keep the scores that are declared or that the probe has reached, or else the most certain one."""
         sites = self._file.tracer.code.sites
         graded = [
             score
@@ -214,7 +216,7 @@ class _PassReader:
         return not self._probed.changed_calls.isdisjoint(asking)
 
     def _sweeps_of(self, chosen: NamedScore) -> list[CallSweep]:
-        """Each sweep, such as a judge's, belongs to the latest prompt that was asked before it."""
+        """Return the sweeps of the chosen score. One such as a judge's belongs to the latest prompt before it."""
         starts = sorted({named.sweep.clock for named in self._scores.all})
 
         def start_of(sweep: CallSweep) -> int:
@@ -262,7 +264,7 @@ class _PassReader:
 
 
 def _doubt_rows(scored: ScoredPass) -> str:
-    """A text that many rows share, such as their topic, may have been taken for their input."""
+    """Return a doubt if the inputs are too few for the marks, as when a topic was taken for the input; else ""."""
     inputs = {row.input for row in scored.scored_rows}
     asking = (call for number, call in enumerate(scored.calls) if number not in scored.judge_calls)
     marks = len(scored.scored_rows)

@@ -29,7 +29,7 @@ def without_volatile(text: str) -> str:
 
 
 def _loose_key(request: str) -> tuple[str, ...]:
-    """The order of a set differs between processes, so that of the words does not count."""
+    """Return a request's words in sorted order, since the order of a set differs between processes."""
     return tuple(sorted(re.findall(r"\w+", without_volatile(request).replace("\\n", " "))))
 
 

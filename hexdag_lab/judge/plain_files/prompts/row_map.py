@@ -67,7 +67,7 @@ class RowMap:
         return {value for value in values if isinstance(value, str) and value in self.inputs}
 
     def _subjects_of(self, iteration: Iteration) -> set[str]:
-        """One row's input may be blank, but so may any field or argument beside another input."""
+        """Return the inputs among an iteration's item or arguments. A blank one counts only alone, in a loop."""
         subjects = self.inputs_in(iteration.subject.values())
         return {text for text in subjects if text.strip()} or (set() if iteration.loop is None else subjects)
 
@@ -103,7 +103,7 @@ class RowMap:
         return _without_parts([text for text in named if self._is_repeated(text, number)])
 
     def _is_repeated(self, text: str, number: int) -> bool:
-        """The request for a row that is also an example has its input once more than the others have."""
+        """Whether a request has an input more often than others do, as for a row that is also an example."""
         if not words_of(text):
             return False
         counts = [self.prompts.prompts[other].count(words_of(text)[:-1]) for other in self.prompts.find(text)]
@@ -137,7 +137,7 @@ class RowMap:
     # -- iterations
 
     def _find_rows_of_iterations(self) -> dict[Iteration, set[str]]:
-        """An iteration's subject tells best. One over indexes or futures is about the row that it asks or looks at."""
+        """Return each iteration's rows: those in its subject, or else those that it asks about or looks at."""
         tracer = self.tracer
         asked: dict[Iteration | None, set[str]] = defaultdict(set)
         seen: dict[Iteration | None, set[str]] = defaultdict(set)

@@ -191,7 +191,7 @@ class Report:
         return propose_fix(self._open_lab(), old, new, summary)
 
     def _select_fixable(self, findings: object) -> list[Finding] | None:
-        """A finding stands for all of its place, since it was told only once."""
+        """Return the fixable findings at the places of the given ones, since each place was reported only once."""
         if findings is None:
             return None
         given = list(findings) if isinstance(findings, Iterable) and not isinstance(findings, str) else [findings]

@@ -42,7 +42,7 @@ def explained_by_tree(values: pd.Series, targets: Array, is_test: Array) -> floa
 
 
 def _as_numbers(values: pd.Series) -> pd.Series:
-    """A text such as "$1,200" counts as its number, and other texts by their order."""
+    """Convert a column to numbers. A text such as "$1,200" counts as its number, and other texts by their order."""
     if values.dtype.kind != "O":
         return values
     texts = values.map(str, na_action="ignore").astype("string")

@@ -142,6 +142,7 @@ def _surely_unlike(value: Any, labels: Array) -> set[int]:
 
 
 def _columns(value: Any, labels: Array) -> list[int | None]:
+    """Return the positions of the columns that may be the labels. None stands for the whole table."""
     shape: tuple[int, ...] = getattr(value, "shape", (0,))
     if len(shape) > 2 or hasattr(value, "toarray"):
         return []

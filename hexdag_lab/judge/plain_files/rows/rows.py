@@ -82,7 +82,7 @@ def hash_rows(table: Any) -> Array:
 
 
 def _hash_cells(numbers: Array, columns: Array) -> Array:
-    """A zero adds nothing to its row, as in a sparse matrix."""
+    """Hash each number with its column. A zero gets 0, so it adds nothing to its row, as in a sparse matrix."""
     floats = numbers.astype(np.float64)
     floats[np.isnan(floats)] = np.nan
     hashes = mixed(floats.view(np.uint64) ^ mixed(columns))

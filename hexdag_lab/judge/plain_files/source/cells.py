@@ -75,7 +75,7 @@ class PlainFile(NamedTuple):
         return [CellStatement(a, node, self.name, a != b) for node, a, b in zip(nodes, cells, following, strict=True)]
 
     def _of_cell(self, number: int, text: str) -> list[CellStatement]:
-        """A cell that is not Python fails when it is run, as in Jupyter. It may stand below the score."""
+        """Return a cell's statements. Invalid Python becomes a `raise`, so it fails only when run, as in Jupyter."""
         try:
             return cell_statements(self.name, number, text)
         except SyntaxError as error:

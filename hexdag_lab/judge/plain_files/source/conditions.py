@@ -23,7 +23,7 @@ def conditions_of(code: str) -> list[object]:
 
 
 def _installation() -> Iterator[object]:
-    """Installing a package changes the time of its folder."""
+    """Yield what changes with an installation: Python's version, and the time of each folder of packages."""
     yield sys.version
     for folder in sorted({entry for entry in sys.path if Path(entry).name in ("site-packages", "dist-packages")}):
         with suppress(OSError):

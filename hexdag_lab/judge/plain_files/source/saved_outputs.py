@@ -79,7 +79,7 @@ def _saved_text(cell: Mapping[str, Any]) -> str:
 
 
 def _shown_text(count: int) -> str:
-    """Older releases of IPython keep no outputs. There, no saved text counts as the latest."""
+    """Return the text that this kernel has shown for a cell; "" in releases of IPython that keep no outputs."""
     history = getattr(current_shell(), "history_manager", None)
     parts: list[Iterable[str]] = []
     for output in getattr(history, "outputs", {}).get(count, ()):

@@ -100,6 +100,7 @@ class ChangeRuns(NamedTuple):
         return DisturbedPredictions(self.predictions, self.again["predictions"][0])
 
     def _with_false_labels(self) -> list[DisturbedPredictions]:
+        """Pair the change's predictions with those that it makes when the test rows have other labels."""
         if any(label_sources(self)):  # that finding says more
             return []
         # A forecast that looks ahead differs in the whole run too, and the probe of the later rows names that cause.
@@ -133,7 +134,7 @@ def label_sources(runs: ChangeRuns) -> Iterator[Finding]:
 
 
 def other_level(runs: ChangeRuns) -> Iterator[Finding]:
-    """A shuffle keeps the mean of the test labels. Has the change also run with another?"""
+    """Report it if the change has not run on test labels with another mean. A shuffle keeps their mean."""
     if not runs.known.own_leak and (runs.known.lacks_other_level or runs.again.get("lacks_other_level")):
         yield not_run("hidden_labels", NO_OTHER_LEVEL, "look in the diff for a use of the test labels")
 

@@ -150,6 +150,7 @@ class FileExperiment:
         return {"lacks_other_order": True}
 
     def _new_columns(self, start: Start, fit: DealtFit, fit_number: int | None) -> list[str]:
+        """Return the unused or hidden columns that reach the model in the changed code."""
         columns = [*self._given.table.unused, *self._given.table.hidden]
         if not columns:
             return []

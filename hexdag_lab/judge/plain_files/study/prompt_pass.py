@@ -270,7 +270,7 @@ def _rows_like(half: Sequence[AnsweredRow], scored: ScoredPass) -> list[Answered
 
 
 def _skip_needless_sleeps() -> None:
-    """A file waits for the provider's rate limit, and its SDK before a retry."""
+    """Make sleeps return at once, except after a real request, when a rate limit or a retry needs them."""
     sleep = time.sleep
     sleep_async = asyncio.sleep
     vars(time)["sleep"] = lambda seconds: sleep(seconds if _needs_pause.get() else 0)

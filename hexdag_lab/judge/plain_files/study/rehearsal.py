@@ -38,7 +38,7 @@ class Rehearsal(ProgramReplay):
         return self._failing
 
     def _needs_to_run(self, node: ast.stmt, changed: Collection[str]) -> bool:
-        """Below the score, a statement that sets no variable and reads no changed one is skipped: plots are slow."""
+        """Whether a statement below the score sets a variable or reads a changed one. Plots are slow to run."""
         if ast.dump(node) in self.program.omitted:
             return False
         return bool(bound_by(node)) or not read_by([node]).isdisjoint(changed)

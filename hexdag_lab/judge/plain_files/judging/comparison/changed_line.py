@@ -166,6 +166,7 @@ def _for_metric(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine
 
 
 def _for_printed(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine], float]:
+    """Return a function that rates how likely a line is to have changed the printed score."""
     values = {name for line in side.lines if line.key in side.facts.scoring for name in line.makes}
 
     def points(line: CodeLine) -> float:

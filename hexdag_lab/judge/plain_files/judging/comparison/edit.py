@@ -162,7 +162,7 @@ class EditComparison:
         return explain_loss(pair.old.code.name, mistakes, new.metric, score, has_same_rows=before != "rows")
 
     def _require_no_new_error(self) -> None:
-        """An edit that breaks the code below the score must not be kept for its score."""
+        """Raise `Unchecked` if the edit breaks code below the score, so that it is not kept for its score."""
         old, _ = self._pair.sides()
         for statement, error in self._first.late_errors.items():
             if statement not in old.failing:
@@ -182,7 +182,7 @@ class EditComparison:
         self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
 
     def _require_passed_probes(self, scorer: Scorer, before: PredictedRows, places: ScorePlaces | None) -> None:
-        """`before` has the predictions of the base. Without `places`, only a disturbance that exposed it is tried."""
+        """Probe the edit against the base's predictions `before`, and raise `Unchecked` if a probe fails."""
         pair = self._pair
         old, new = pair.sides()
         has_same_rows = pair.on_base_split is None

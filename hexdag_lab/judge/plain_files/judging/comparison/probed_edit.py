@@ -98,7 +98,7 @@ class MeasuredEdit(NamedTuple):
         return self.gain > 0 or not self.has_same_rows
 
     def _has_new_computation(self) -> bool:
-        """A library's model predicts each row by itself, so only a column that is computed can bring in other rows."""
+        """Whether the edit may compute a new input column. Only such a column can bring in other rows."""
         inputs = self.new.code.computed_inputs
         return inputs is None or not set(inputs).issubset(self.old.code.computed_inputs or ())
 

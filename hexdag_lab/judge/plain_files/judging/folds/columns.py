@@ -177,7 +177,7 @@ class ColumnRoles:
         return explained > MAX_EXPLAINED
 
     def _halves(self, column: _SampledColumn) -> Array:
-        """Which rows test what the others have taught. Groups stay together, or a patient's id would tell."""
+        """Return a mask that halves the rows for validation. Groups stay together, or a patient's id would tell."""
         groups = self._splitter.cv_strategy.groups(self._splitter.holdout.train[column.positions])
         units = np.arange(len(column.positions)) if groups is None else codes_of(groups)
         return np.asarray(units % 2, bool)
@@ -193,7 +193,7 @@ class ColumnRoles:
         return tuple(column for column in columns if column.role != "unused" or self._can_be_reached(column.name))
 
     def _can_be_reached(self, name: str) -> bool:
-        """The function that makes the table is frozen, so a column that it drops is gone, unless a variable has it."""
+        """Whether changed code could get a column. One that the table's frozen function drops is out of reach."""
         point = self._chosen.point
         if point.table is None or not point.table.is_own or name in self._chosen.run.column_names:
             return True

@@ -155,7 +155,7 @@ class PointSearch:
         return (point, run) if self.is_faithful(run) else None
 
     def _note_dependence(self, point: HidingPoint, hidden: BaselineRun) -> None:
-        """A run that fails, or gets other rows, has only filtered by the label, which is no leak."""
+        """Record that a run with hidden labels predicts otherwise: by lags or a leak. A failed run shows neither."""
         if hidden.predicted is None or self._dependence is not None:
             return
         dependence = LabelDependence(point, self.label_sources, hidden.predicted, self._truth, self._predictions)

@@ -83,7 +83,7 @@ def _statement_at(site: CallSite) -> str:
 
 @cache
 def _statements_in(text: str) -> list[ast.stmt]:
-    """The inner ones come last."""
+    """Return all statements in a text, with the inner ones last."""
     with suppress(SyntaxError):
         return [node for node in ast.walk(ast.Module(statements_of(text), [])) if isinstance(node, ast.stmt)]
     return []
@@ -149,7 +149,7 @@ def _recipe(main: SeenEvaluation) -> str:
 
 
 def _settings(value: Any) -> object:
-    """Raises `TypeError` for what has code of its own, which may have changed."""
+    """Return a value's settings as plain data, without seeds. Raise `TypeError` if it has code that may change."""
     if value is None or isinstance(value, str | int | float | np.generic):
         return value
     if isinstance(value, list | tuple):

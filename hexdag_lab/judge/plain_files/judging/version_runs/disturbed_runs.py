@@ -156,7 +156,7 @@ class DisturbedRuns(NamedTuple):
 
 
 def _forget(count: int, kept: int, tables: Tables) -> list[ColumnPatch]:
-    """A mean or a scaler of the test rows shows only if the later ones have other values, and not just other places."""
+    """Return patches that give later rows other values, since a mean of the test rows ignores a mere reordering."""
     return [
         ColumnPatch(path, column, values)
         for path, table in tables.items()

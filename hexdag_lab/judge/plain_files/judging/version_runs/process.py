@@ -356,7 +356,7 @@ class _Version:
         return scored
 
     def _reference(self, rows: ProbedRows, test: PredictedRows) -> PredictedRows:
-        """A fold of a cross-validation that is fitted alone gets other random numbers than after all others."""
+        """Return the predictions to compare with. A random model's fold is refitted alone, as the probe fits it."""
         assert self._score is not None
         if self._score.main.score.validation is None or not any(facts.draws for facts in self._score.model_facts):
             return test

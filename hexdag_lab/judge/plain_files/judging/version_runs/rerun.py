@@ -162,7 +162,7 @@ class _DealingRecorder(ReplayingRecorder):
             self._hide_in({("", name): value for name, value in self._run.variables.items()})
 
     def _before_model(self) -> None:
-        """One statement, such as a call of a user-defined function, may have both the split and the model."""
+        """Reseed and hide the labels if that is due, since one statement may have both the split and the model."""
         if self.statement >= self._conditions.split:
             self._reseed()
         if self.statement >= self._conditions.labels.after and self._patch is not None:
@@ -193,7 +193,7 @@ class _DealingRecorder(ReplayingRecorder):
         return self._with_false_labels(key, super().replay(key, call))
 
     def may_replay(self, load: SlowLoad) -> bool:
-        """A load that computes on its table may be the leak, and a second source may have the true labels."""
+        """Whether a load may be replayed. With false labels, it may itself leak, or supply the true ones."""
         labels = self._conditions.labels
         changes_reads = bool(labels.in_reads or labels.disturb)
         if load.read is not None or not (changes_reads or labels.patch):
@@ -232,7 +232,7 @@ class _DealingRecorder(ReplayingRecorder):
         return super().select(site, source, key)
 
     def deal(self, division: Division, pairs: Iterable[Pair]) -> Iterator[Pair]:
-        """The file's split runs too, so that the generators move on as they do in a plain run."""
+        """Yield the imposed rows in place of the split's. That still runs, so the generators move on as usual."""
         key = key_of(division)
         calls = self._conditions.draws.pairs.get(key, ())
         dealt = calls[self._times_dealt[key]] if self._times_dealt[key] < len(calls) else ()

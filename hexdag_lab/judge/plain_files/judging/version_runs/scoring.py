@@ -162,7 +162,7 @@ class RunScore:
 
     @cached_property
     def _located(self) -> tuple[PredictedRows, str]:
-        """A row that is in no table that was read has the position -1."""
+        """Return each row's hash and position in the read tables, or -1 if in none, and a hash of those tables."""
         count = len(self.rows.split.labels)
         hashes = np.zeros(count, np.uint64)
         positions = np.full(count, -1)

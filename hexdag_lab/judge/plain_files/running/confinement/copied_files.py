@@ -92,7 +92,7 @@ class ProjectCopier:
             raise _too_large(project, size(MAX_COPIED_BYTES))
 
     def _copy_link(self, path: str, folders: Sequence[str]) -> None:
-        """A link that leads into the project must lead into the copy."""
+        """Copy a symbolic link. One that leads into the project then leads into the copy."""
         target = os.path.realpath(path)
         is_inside = any(is_below(target, folder) for folder in folders)
         os.symlink(self._root + target if is_inside else target, self._root + path)

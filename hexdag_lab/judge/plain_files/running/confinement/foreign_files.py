@@ -85,5 +85,5 @@ def _can_change(path: str, status: os.stat_result) -> bool:
 
 
 def _user_rights(path: str) -> int:
-    """The copy belongs to the user, so its owner gets the rights that the user has on the original."""
+    """Return the user's rights on a file as the mode bits of an owner, since the copy belongs to the user."""
     return sum(bit for right, bit in _RIGHTS.items() if os.access(path, right))

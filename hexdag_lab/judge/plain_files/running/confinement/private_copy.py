@@ -182,7 +182,7 @@ def _repositories_above(directory: str) -> list[Repository]:
 
 
 def _object_views(stand_ins: Mapping[Path, Repository]) -> dict[str, str]:
-    """The overlay hides the repository's objects with the rest of `.git`, so the stand-ins need another way to them."""
+    """Create a folder through which each stand-in can reach git's objects, which the overlay hides with `.git`."""
     views = {f"{folder}-objects": str(repository.common / "objects") for folder, repository in stand_ins.items()}
     for view in views:
         os.makedirs(view)

@@ -121,7 +121,7 @@ class PrivateFiles:
         return path
 
     def _needs_copy(self, path: Any, options: Mapping[str, Any]) -> bool:
-        """Whether an outside path needs a private copy. Without a stand-in folder, compiled code needs the real."""
+        """Whether an outside path needs a private copy. Without a stand-in, compiled code must find the real one."""
         if not self._stand_in or not _is_path(path, options):
             return False
         absolute = os.path.abspath(path)
@@ -203,6 +203,8 @@ def _divert(module: ModuleType, names: tuple[str, ...], method: Callable[..., An
 
 
 def _through(method: Callable[..., Any], usual: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap the function `usual` so that its calls go to `method`, which gets `usual` first."""
+
     @wraps(usual)  # a recorded read knows `listdir` by its module and its name
     def diverted(*args: Any, **options: Any) -> Any:
         return method(usual, *args, **options)

@@ -193,7 +193,7 @@ def _surroundings() -> object:
 
 
 def _packages_in(folder: str) -> dict[str, int]:
-    """Each installation writes such an entry anew, also that of the same version."""
+    """Return the time of each installed package's record in a folder. Even a reinstallation changes it."""
     with suppress(OSError), os.scandir(folder) as entries:
         records = (entry for entry in entries if entry.name.endswith(("-info", ".pth")))
         return {entry.name: entry.stat().st_mtime_ns for entry in records}

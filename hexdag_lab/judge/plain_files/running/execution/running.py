@@ -93,7 +93,7 @@ def _run(code: CodeType, names: Names) -> Any:
 
 @cache
 def _event_loop(_process: int) -> asyncio.AbstractEventLoop:
-    """One loop serves all statements, as in Jupyter. A forked process cannot use that of its parent."""
+    """Return the event loop for all statements of a process. A fork cannot use that of its parent."""
     return asyncio.new_event_loop()
 
 

@@ -132,6 +132,7 @@ class CellShell(InteractiveShell):
             _check(errors.getvalue())  # a script goes on after a line that fails
 
     def _runs(self, name: str, line: str, kind: str) -> bool:
+        """Whether a magic may run and exists here. An unknown one is noted as skipped."""
         if not RULES.runs_magic(name, line):
             return False
         if self.find_magic(name, kind) is None:  # type: ignore[no-untyped-call]  # the user's own profile may define it

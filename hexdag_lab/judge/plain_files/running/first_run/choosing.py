@@ -82,6 +82,7 @@ class ScoreChoice:
         self.candidates = _without_wrappers(_without_windows(list(filter(None, candidates))))
 
     def _by_place(self) -> list[list[SeenScore]]:
+        """Group the metric calls by their place in the code and their named turn, in the order of their last call."""
         places: dict[object, list[SeenScore]] = {}
         reads_best_score = "best_score_" in self._run.file.text() or bool(self._modules)
         for score in self._run.trace.scores:
@@ -315,7 +316,7 @@ def _without_windows(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
 
 
 def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
-    """A custom function replaces the metrics within it, unless it only returns one of scikit-learn's."""
+    """Keep a custom metric and drop those within it, or the reverse if it only returns one of scikit-learn's."""
     dropped = set()
     for outer in (
         candidate for candidate in candidates if candidate.seen.call.own and candidate.seen.validation is None

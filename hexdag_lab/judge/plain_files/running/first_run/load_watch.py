@@ -114,7 +114,7 @@ class LoadWatch:
         return load._replace(values=PickledValue.of(values))
 
     def _is_new_data(self, value: Any) -> bool:
-        """A copy could not stand in for a second name of an older object."""
+        """Whether a value is a scalar or new data. A copy could not replace a second name of an older object."""
         if value is None or isinstance(value, str | int | float):
             return True
         is_data = is_table(value) or isinstance(value, list | tuple | dict)

@@ -207,7 +207,7 @@ class PlainRun:
         return failure
 
     def _check_output(self, output: str) -> None:
-        """Jupyter goes on after a failed shell line. If we have stopped its write, the cells would read an old file."""
+        """Raise if we have blocked a shell line's write. Jupyter would go on, and cells would read an old file."""
         if self.copy.has_stopped(output):
             raise PermissionError(output.strip().rpartition("\n")[2])
 

@@ -89,6 +89,7 @@ class Planner:
         self._duplicates = find_duplicates(run.trace, self._splitter)
 
     def _check(self) -> None:
+        """Raise if the file fails above its score, or its split does not fit a study or has too few rows."""
         run = self._run
         if failures := run.failures(self._model.stop):
             raise run.failed_cell(failures[0])
@@ -205,7 +206,7 @@ class Planner:
         )
 
     def _may_fail(self) -> Iterator[int]:
-        """The fits of a process share their folders, so a statement that moves one works only for the first."""
+        """Yield the statements that may fail in a fit: excused ones, and folder operations that work only once."""
         run = self._run
         yield from run.failures(excused=True)
         for index, statement in enumerate(run.statements[: self._model.stop]):

@@ -253,6 +253,7 @@ class Recorder(CodeFollower):
     def _divide(
         self, kind: Literal["call", "splitter", "validation"], name: str, arrays: list[Any], options: Any, groups: Any
     ) -> Division:
+        """Record a call that divides rows, with copies of its tables, and return that record."""
         tables = [keep(array) for array in arrays if array is not None]
         rows = length(tables[0])
         self._before_split()

@@ -222,7 +222,7 @@ class Dealer(CodeFollower):
         return ClosedFile(file)
 
     def _on_database(self, call: OwnerCall) -> Any:
-        """The recorded queries need a connection, but no rows."""
+        """Connect to an empty database if queries were recorded, since these need a connection but no rows."""
         if any(key.function.startswith("read_sql") for key in self.start.reads):
             return call.function(":memory:")
         return call.run()

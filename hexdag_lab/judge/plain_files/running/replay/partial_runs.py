@@ -90,6 +90,7 @@ class ColumnProbe:
         return self.unused_among(columns[:half], deadline) + self.unused_among(columns[half:], deadline)
 
     def _matter(self, columns: Sequence[str]) -> bool:
+        """Whether shuffling these columns changes what the model gets, or breaks the code."""
         probe = self._probe(columns)
         try:
             return probe.digest() != self.digest

@@ -262,7 +262,7 @@ def _worst_first(failure: SideFailure) -> tuple[bool, ...]:
 
 
 def _open_in_new_folder(call: OwnerCall) -> Any:
-    """The sandbox lacks the folders of the user's project, such as `models`."""
+    """Create a file's folder before opening it, since the sandbox lacks the project's folders, such as `models`."""
     if path := path_of(call.receiver) or path_of(call.argument(0, "file")):
         private_files().make_folders((str(Path(path).parent),))
     return call.run()

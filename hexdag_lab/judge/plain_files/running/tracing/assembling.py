@@ -112,6 +112,7 @@ class ScoreAssembler(CodeListener):
             self.on_lost_score("training" if latest.last.is_training else "batch", self.calls[-1])
 
     def _pass_on(self, score: PlacedScore) -> None:
+        """Report a score as a metric call at its own site, with its rows in their original order."""
         outer = self.calls
         self.calls = list(score.sites)
         self.rows_behind = self.passes.behind(score.call)
@@ -193,7 +194,7 @@ class ScoreAssembler(CodeListener):
         return varying == 2 or (varying == 1 and self._is_prediction_constant)
 
     def _remember(self, new: _SeenCount) -> None:
-        """A count replaces those that it continues."""
+        """Keep a new count, and retract the earlier ones that it continues."""
         kept = []
         for seen in self._seen_counts:
             is_continued = new.found.continues(seen.found)

@@ -237,7 +237,7 @@ def as_number(value: Any) -> float | None:
 
 
 def _count_values(value: Any) -> int:
-    """0 unless it is one value, one column or one row."""
+    """Return the number of values in a scalar, a column or a row, and 0 for anything else."""
     if isinstance(value, _SCALARS):
         return 1
     shape = getattr(value, "shape", None) if hasattr(type(value), "shape") else None

@@ -317,7 +317,7 @@ class CodeFollower(ScoreAssembler):
         return result
 
     def _call_score(self, call: OwnerCall) -> Any:
-        """The `score` of a generalised linear model computes D² by itself."""
+        """Run a model's `score`, and record the D² that a generalised linear model computes without a metric."""
         self.note_model_call(ForwardCall(call.receiver, "score", call.site, length(call.argument(0, "X")), None))
         result = self.on_prediction(call)
         options = deviance_options(call.receiver)
@@ -380,6 +380,7 @@ class CodeFollower(ScoreAssembler):
             self._handle(lambda call: self._imply(call.site, metric, left, right, result), site, None)
 
     def _imply(self, site: CallSite, metric: str, left: Any, right: Any, result: Any) -> None:
+        """Report a hand-written formula as a call of the metric that it implies, if that takes these values."""
         with suppress(TypeError, ValueError):  # they are no labels and predictions
             arrays = as_array(left), as_array(right)
             getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)  # only to see that it takes them

@@ -230,12 +230,12 @@ def loop(items: Iterable[Any], is_listed: bool = False) -> Iterator[Any]:
 
 
 def function_starts(file: str, name: str) -> None:
-    """The first statement of each function."""
+    """Report that a function begins. This is inserted as the first statement of each function."""
     _current.listener.on_function(file, name)
 
 
 def catches_all() -> None:
-    """The first statement of a bare `except`, which must not keep a loop of questions going."""
+    """Re-raise `EndlessWait` at the start of a bare `except`, which must not keep a loop of questions going."""
     if isinstance(sys.exception(), EndlessWait):
         raise
 

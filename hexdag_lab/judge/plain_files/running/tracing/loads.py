@@ -86,6 +86,7 @@ def loads_within(
 def _with_same_code(
     nodes: Sequence[ast.stmt], loads: Mapping[str, SlowLoad], own_modules: Collection[str]
 ) -> Iterator[tuple[int, SlowLoad]]:
+    """Yield each recorded load whose statement and all code above it are unchanged, with its index."""
     left = dict(loads)
     for index in range(len(nodes)):
         if not left:

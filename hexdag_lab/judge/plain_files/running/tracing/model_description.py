@@ -136,7 +136,7 @@ def _predictors(value: Any, depth: int) -> Iterator[Any]:
 
 
 def _predicts_labels(value: Any) -> bool:
-    """What has `fit_predict` gives clusters, unless it is a pipeline."""
+    """Whether a value is a pipeline or a supervised model. What has `fit_predict` gives clusters."""
     kind = type(value)
     return hasattr(kind, "named_steps") or (hasattr(kind, "predict") and not hasattr(kind, "fit_predict"))
 

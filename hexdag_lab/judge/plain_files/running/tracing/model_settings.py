@@ -58,7 +58,7 @@ def settings_by_rounds(estimator: Any, predictor: Any) -> frozenset[Settings]:
 
 
 def _stopping_round(predictor: Any) -> int:
-    """0 if it has not stopped early."""
+    """Return the round at which a model has stopped early, or 0 if it has not."""
     names = ["best_iteration_", "best_iteration"]
     if getattr(predictor, "n_iter_no_change", None):
         names.append("n_estimators_")

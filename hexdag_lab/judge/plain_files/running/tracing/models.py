@@ -249,7 +249,7 @@ class SeenModels:
                 self.saves.append(SeenSave(self.state_of(self._owner_of(member), site), target, site, statement))
 
     def _owner_of(self, predictor: Any) -> Any:
-        """LightGBM and XGBoost save a model through the booster within it."""
+        """Return the model that has this booster, through which LightGBM and XGBoost save; else the object itself."""
         owners = (model.estimator for model in self._models.values())
         return next((owner for owner in owners if getattr(owner, "_Booster", None) is predictor), predictor)
 
@@ -320,7 +320,7 @@ def _steps_of(estimator: Any) -> list[Any]:
 
 
 def _is_predictor(value: Any) -> bool:
-    """A pipeline that only transforms has `predict` in its class. Clusters and outliers are features, not labels."""
+    """Whether a value predicts labels, unlike a pipeline that only transforms, or a model of clusters or outliers."""
     if not (hasattr(type(value), "predict") and hasattr(value, "predict")):
         return False
     return _UNSUPERVISED.isdisjoint(kind.__name__ for kind in type(predictor_of(value)).__mro__)

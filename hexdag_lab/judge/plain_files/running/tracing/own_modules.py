@@ -82,7 +82,7 @@ class OwnModuleFinder:
             del sys.modules[name]
 
     def _write(self, modules: Mapping[str, OwnModule]) -> None:
-        """Child processes need files, and so do packages without an `__init__.py`."""
+        """Write the modules to a folder on the path, for child processes and packages without an `__init__.py`."""
         if self._folder is None:
             self._folder = Path(tempfile.mkdtemp())
             sys.path.insert(0, str(self._folder))

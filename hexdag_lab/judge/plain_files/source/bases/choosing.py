@@ -91,6 +91,7 @@ class ChosenBase(NamedTuple):
             yield caution("behind_base", text, f"merge {name}, or take {fork.name} as the base, where the two part")
 
     def _had_other(self, path: Path, today: Files) -> bool:
+        """Whether a file that the run has read had other content at the time of the base."""
         if self.revision is not None:
             return self.revision.has_other_content(path)
         check = None if self.version is None else self.version.check
@@ -152,7 +153,7 @@ def choose_base(name: BaseName | None, code: FileCode, history: FileHistory | No
 
 
 def _of_number_or_revision(name: str, number: int, code: FileCode, history: FileHistory | None) -> ChosenBase | None:
-    """Return the base for a name such as "v2" or "2024", which may be a version or a git revision. Refuse both."""
+    """Return the base for a name such as "v2" or "2024": a version or a git revision. Refuse one that is both."""
     is_version = any(version.number == number for version in history or [])
     revision = None
     if name.startswith("v") or not is_version:

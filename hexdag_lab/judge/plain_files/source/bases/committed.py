@@ -110,7 +110,7 @@ def _small_text(revision: GitRevision, path: Path, home: Path) -> Iterator[tuple
 
 
 def _deleted_files(revision: GitRevision, suffix: str) -> Iterator[Document]:
-    """Git knows of a rename only after `git add`."""
+    """Yield a revision's files that no longer exist. One may be renamed, which git knows only after `git add`."""
     for path in revision.paths:
         if path.suffix == suffix and not path.exists():
             with suppress(Refused):
@@ -169,7 +169,7 @@ def _imports(text: str) -> Iterator[ast.Import | ast.ImportFrom]:
 
 
 def _files_of(name: str, start: Path) -> Iterator[Path]:
-    """An import also runs the packages above its module."""
+    """Yield the files that an import of this name may run, including the packages above its module."""
     for part in filter(None, name.split(".")):
         yield start / f"{part}.py"
         start /= part

@@ -182,7 +182,7 @@ class GitRevision:
 
 
 def _path_option(blob: _Blob) -> str:
-    """Git chooses its filters by the path."""
+    """Return the `--path` option for a blob, by which git chooses its filters."""
     return f"--path={blob.path.relative_to(blob.revision.root).as_posix()}"
 
 

@@ -76,6 +76,7 @@ def _in_toml(text: str) -> Iterator[str]:
 
 
 def _in_tables(table: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the requirements in a TOML table and in its subtables."""
     for key, value in table.items():
         if key in ("optional-dependencies", "dependency-groups"):
             yield from _texts(list(value.values()))

@@ -59,7 +59,7 @@ def _is_import(statement: CellStatement) -> bool:
 
 
 def _paragraphs(statements: Sequence[CellStatement], *, splits_all: bool) -> list[list[CellStatement]]:
-    """A blank line or a comment begins a new one, but not among imports. With `splits_all`, each statement does."""
+    """Group statements at blank lines and comments, or singly with `splits_all`. Imports stay together."""
     paragraphs = [[statement] for statement in statements[:1]]
     for above, statement in pairwise(statements):
         is_adjacent = statement.first == above.last + 1

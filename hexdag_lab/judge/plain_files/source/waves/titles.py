@@ -113,7 +113,7 @@ def _makes_something(node: ast.stmt) -> bool:
 
 
 def _is_setup(node: ast.stmt, imported: set[str]) -> bool:
-    """A magic, or a call such as `warnings.filterwarnings("ignore")` right after its import."""
+    """Whether a statement is a magic, or sets up an imported library, as `warnings.filterwarnings("ignore")` does."""
     if not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)):
         return False
     has_variables = any(isinstance(part, ast.Name) for value in node.value.args for part in ast.walk(value))
