@@ -222,6 +222,7 @@ def _run_attempt(
 
 def _report_lost_inputs(task: Task, missing: set[str], send: SendMessage) -> None:
     """Reports the attempt as lost if a stored input is missing, since the lab takes back only chained attempts."""
+    # An attempt that was submitted with an earlier result of the failed node is not taken back.
     if any(given.up in missing and given.kept is not None for given in task.inputs):
         send(ms.Lost(time.time(), task.node, task.fence, "an input was lost, and the pool could not make it again"))
 

@@ -241,6 +241,7 @@ class AgentRunner:
 
     def _was_tested_since(self, view: RunView, proposal: str) -> bool:
         """Whether a test has ended since `view`. The agent is then asked again, and its first answer is void."""
+        # A slow first answer must not replace the second.
         now = self._door.view(view.id).state.proposals.get(proposal)
         return now is not None and now.tests_ended != view.state.proposals[proposal].tests_ended
 

@@ -198,6 +198,7 @@ class ItemProgress:
 
     def fail(self, error: BaseException) -> None:
         """Ends the map with `error`, because a report could not be made or has got no answer."""
+        # No item may go on without the lab.
         self._error = error
         self._call_soon(self._finished.set)
 

@@ -187,6 +187,7 @@ def _raise_in(thread: threading.Thread) -> None:
 
 def _is_starting_thread(frames: list[FrameType]) -> bool:
     """Whether the stack is in `Thread.start`. In 3.11 the new thread has its parent's id, and would get `Stopped`."""
+    # That lasts until the thread runs, and `Stopped` would keep it from ever starting.
     return any(frame.f_code.co_qualname == "Thread.start" for frame in frames)
 
 

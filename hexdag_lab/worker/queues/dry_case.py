@@ -102,6 +102,7 @@ class DryCase:
 
     def _is_due_to_dry_run(self, failure: Failure) -> bool:
         """Whether to blame a failure on the dry run. In doubt it counts against the proposal, never for it."""
+        # A crash after a made-up result may be a real one.
         if GIVE_STAND_IN in failure.message:
             return failure.kind == NotAllowed.__name__ or not self._task.proposed_in
         return failure == HAS_EFFECTS
@@ -143,6 +144,7 @@ class DryCase:
 
     def _price(self) -> Fraction | None:
         """What this run would cost: for each stage, its calls or its `cost=`, if more. None if a price is unknown."""
+        # A budget counts a stage in the same way.
         answered = [call for call in self.playback.calls if not call.receipt.error]
         if any(call.receipt.price is None for call in answered):
             return None

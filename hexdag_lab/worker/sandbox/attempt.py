@@ -287,6 +287,7 @@ class _ConfinedAttempt:
 
     def _recorded_actions(self) -> EarlierSteps | None:
         """The run's actions with their results inline, as the child has no blob store. Lost ones are left out."""
+        # An action whose result is lost gets its stand-in.
         if self._task.steps is None:
             return None
         found = []

@@ -140,6 +140,7 @@ def _with_note(call: BoundCall, result: Any, note: str) -> Any:
 
 def _note_on(correction: Correction) -> str:
     """Tells the model of a correction. Keep these words: others would make recorded runs pay for calls again."""
+    # The model's next request contains this text.
     values = ", ".join(f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in correction.values.items())
     note = f"An approver has corrected this call: it ran with {values} instead of what you asked for."
     return f"{note} The reason: {correction.reason}" if correction.reason else note

@@ -119,6 +119,7 @@ class _Guard:
 
     def admit_model_call(self, call: ModelRequest) -> None:
         """Guards a model call with which the provider may act. `allow=` opens an MCP server, never a conversation."""
+        # The conversation may be a customer's.
         for server in call.format.remote_servers(call.body):
             host = Outgoing("", "POST", server.url).host
             if self._terms.allows(server.url):

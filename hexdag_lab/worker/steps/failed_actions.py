@@ -67,6 +67,7 @@ def after_repeat(outcome: StepOutcome, repeated: StepOutcome, *, is_stopped: boo
 
 def warn_of_accepted_writes(outcome: StepOutcome, inside: StepScope) -> None:
     """Warns if an action raised after an accepted write. Asking instead would stop programs that only log in first."""
+    # A refund may be paid before its notice is refused.
     if outcome.state != "raised" or outcome.doubt or inside.requests is None or inside.requests.is_stopped:
         return
     writes = (each for each in inside.requests.writes if each.method not in IDEMPOTENT_METHODS)

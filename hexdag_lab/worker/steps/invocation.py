@@ -153,7 +153,8 @@ class Invocation:
             is_unreadable = True
 
     def _for_caller(self, ending: ToolEnding, correction: Correction | None) -> ToolEnding:
-        """Applies `edited=` to a corrected call's result. The record keeps the original, so it can be fixed later."""
+        """Applies `edited=` to a corrected call's result."""
+        # The record keeps the tool's own result, so that a mistake in `edited=` can be fixed afterwards.
         if correction is None or ending.error is not None:
             return ending
         try:
@@ -240,6 +241,7 @@ class Invocation:
 
     def _params(self) -> str:
         """The id of the node's parameters, if the tool may see them, as in injected `deps`; otherwise empty."""
+        # A new parameter is an edit, such as a new prompt, but it may also name another customer.
         may_see_them = self._identity.has_hidden_inputs or self._code().reads_state
         return self._attempt.input_ids.params if may_see_them else ""
 

@@ -82,6 +82,7 @@ def receive(scope: StepScope, seconds: float | None, dry_run: Any) -> Any:
 @contextmanager
 def _after_abandoned_calls(scope: StepScope) -> Iterator[None]:
     """Waits for any `ctx.receive` whose caller has timed out to end, so that the next call takes its position."""
+    # A thread needs a moment to notice that its caller has timed out.
     for has_ended, jobs in scope.receivers.copy().items():
         try:
             for job in jobs:

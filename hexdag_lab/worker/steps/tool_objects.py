@@ -161,6 +161,7 @@ async def _call_server(_tool: ServerTool, /, **arguments: Any) -> Any:
 
 def _mcp_client(client: Any, mark: MarkFunction) -> Any:
     """Marks an MCP client's calls in place, as a connection cannot be copied. Marking again replaces the mark."""
+    # That happens when a cell runs again.
     call_tool = client.call_tool
     if isinstance(call_tool, partial) and call_tool.func is _call_through_client:
         call_tool = call_tool.args[0]

@@ -175,7 +175,8 @@ def _mean_cost(state: RunState) -> Fraction:
 
 
 def lets_cases_go_on(state: RunState) -> bool:
-    """Whether begun cases may continue. In a pause for money they do until they need some, so approved actions run."""
+    """Whether begun cases may continue."""
+    # In a pause for money they go on until they need some, so that approved actions are carried out.
     if state.status is RunStatus.PAUSED:
         return state.short is not None and state.short.seconds is None
     return state.status is RunStatus.RUNNING

@@ -179,6 +179,7 @@ class Playback:
 
     def _receive_for(self, intent: StepIntent) -> StepEntry | None:
         """The next recorded message or timeout for `ctx.receive`, in their order, whichever stage reads them."""
+        # The order is the same as after a restart.
         position = self._receives_read + intent.number
         if position < len(self._receives):
             return self._receives[position]

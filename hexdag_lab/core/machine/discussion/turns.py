@@ -199,6 +199,7 @@ def drop_needless(step: Step) -> None:
 
 def _end_rivals(step: Step, applied: str) -> None:
     """After a plan or a repair is applied, ends the other planners' proposals and turns for the same task."""
+    # Two planners' first plans are alternatives, as are their repairs of a node. The run waits for only one.
     state = step.state
     task = _task_of(state, applied)
     if task is None:

@@ -221,6 +221,7 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
 
 def _grant_for_booked(state: RunState, intent: CallIntent) -> CallGrant | None:
     """The answer to a late copy of a call that is charged already, which must not be reserved again; else None."""
+    # Nothing would release a second reservation.
     entry = state.ledger.entries.get(intent.id)
     if entry is None or intent.agent:
         return None

@@ -73,6 +73,7 @@ def _why_not_done(proposal: Proposal) -> Refused | None:
 
 def _decides_alone(state: RunState, proposal: Proposal, voter: str, choice: Choice, verdict: Verdict) -> bool:
     """Whether the voter's `choice` gives `verdict` both alone and with the other ballots, which may only hinder."""
+    # The others have voted on the call as it was shown.
     own = {voter: Ballot(choice, voter=voter, at=state.at)}
     return all(_verdict(state, proposal, ballots) is verdict for ballots in (own, proposal.cast() | own))
 

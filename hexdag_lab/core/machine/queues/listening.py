@@ -60,6 +60,7 @@ def deadlines_due(step: Step) -> None:
 
 def drop_listeners(step: Step, walker: Walker, ids: Iterable[str]) -> None:
     """Removes the listeners of the abandoned steps `ids` from the cases that `walker` still holds."""
+    # The listeners of a case that was given back come again with its next lease.
     gone = set(ids)
     for key in sorted(walker.cases):
         for listener in queue_of(step.state).cases[key].listeners:

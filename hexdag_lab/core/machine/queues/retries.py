@@ -41,6 +41,7 @@ def _with_effects(versions: Iterable[Version]) -> set[str]:
 
 def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     """Why a case cannot be retried, or None. Results are kept by name, so a renamed stage would repeat its effects."""
+    # An unmarked effect has no record that would prevent the repeat.
     if why := _why_not_retried(state, case):
         return Refused(why, rule="case-state", fix="to handle it once more, add it under a new key")
     stages = set(graph_of(state).stages)

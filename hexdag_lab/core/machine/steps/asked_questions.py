@@ -101,6 +101,7 @@ class AnnouncedQuestion(AnnouncedStep):
 
     def _ask(self, *, is_again: bool, diverges: bool = False) -> StepGrant:
         """Asks people, and suspends the attempt or waits. With `is_again` it waits: a restart has cost an answer."""
+        # A further restart would lose an answer again, and so on for ever.
         if (held := self.hold_back(is_in_doubt=diverges)) is not None:
             return held
         if self.intent.ends_attempt and not is_again and self.current.scope.diverged_in != self.current.scope.pass_id:

@@ -91,6 +91,7 @@ def _record_ends(step: Step, m: ms.CallsReported) -> None:
 
 def _is_running(step: Step, m: ms.CallsReported) -> bool:
     """Whether a report is from the running attempt, and not from a copy that lives on in a cut-off worker."""
+    # If a worker is cut off, the pool starts the same attempt on another one.
     rec = step.current(m)
     return rec is not None and rec.is_under_way and rec.runs_on(m.worker) and not rec.unmet
 

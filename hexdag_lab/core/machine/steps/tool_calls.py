@@ -145,6 +145,7 @@ class AnnouncedCall(AnnouncedStep):
 
     def _has_code_of(self, earlier: StepEntry) -> bool:
         """Whether the tool has the code that `earlier` had. Other settings count only after an edit."""
+        # An approval covers the tool's code as it was. Without an edit, other settings are only its changing state.
         then, now = earlier.intent, self.intent
         is_edited = self.current.restart_since(earlier) not in UNCHANGED
         if is_edited and then.settings and now.settings and then.settings != now.settings:
@@ -158,6 +159,7 @@ class AnnouncedCall(AnnouncedStep):
 
     def _fresh_value_warning(self, recorded: StepEntry) -> str:
         """Warns that a call is replayed although its injected data has a new value, which may mean a new customer."""
+        # A random id is nearly always that of a request, so the call is still replayed.
         if self.intent.is_keyed or not recorded.intent.subject or self.intent.has_exact_subject_of(recorded.intent):
             return ""
         if self.intent.has_drifted:

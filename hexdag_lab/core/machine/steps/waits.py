@@ -119,6 +119,7 @@ def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
 
 def _drop_passed(step: Step, node: str) -> None:
     """Drops the old requests that an edited scope has not repeated by the time that it waits again."""
+    # By then it has made all the requests that it makes side by side.
     state = step.state
     waiting = state.steps.waiting_in(node)
     arrived = {entry.intent.place.scope for entry in waiting if has_caller(state, entry)}
@@ -158,6 +159,7 @@ def _end_attempt(step: Step, node: str, why: str) -> None:
 
 def _restart_edited(step: Step, change: Changeset, waiting: set[str]) -> None:
     """Restarts the waiting nodes whose code has changed. They would otherwise keep their old code for days."""
+    # A node that is running may finish with its old code.
     for node in sorted(waiting.intersection(change.changed, step.state.nodes)):
         if change.nodes[node].old == change.nodes[node].after:
             continue

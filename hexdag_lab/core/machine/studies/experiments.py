@@ -107,6 +107,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
 
 def _unfit_authors(state: RunState, m: ms.SubmitExperiment) -> NotAllowed | None:
     """Refuses an experiment that names other authors, unless the owner submits it."""
+    # An agent must not pass its code off as somebody else's.
     if not m.authors or m.by == state.owner:
         return None
     return NotAllowed(f"only {state.owner} may name other authors", rule="authors", fix="leave them out")
@@ -114,6 +115,7 @@ def _unfit_authors(state: RunState, m: ms.SubmitExperiment) -> NotAllowed | None
 
 def _with_handicaps(state: RunState, new: ExperimentRecord) -> ExperimentRecord:
     """Notes how much a built-in agent's experiment complicates the code. Unlike others, it has only the score."""
+    # A person or a language model may have reasons for a larger change.
     study = study_of(state)
     if new.look or not is_built_in(state, new.by):
         return new

@@ -180,6 +180,7 @@ def _first_passes(state: RunState, chosen: ExperimentRecord) -> list[ExperimentF
 
 def _pass_of(state: RunState, chosen: ExperimentRecord) -> str:
     """`FIRST_RUN` if `chosen` reuses the run's model answers, as an edit of the parsing does; otherwise empty."""
+    # Such an edit has used the run's answers in the search. For its verdict, it shares the control's.
     terms = study_of(state).terms
     changed = state.dag.apply(chosen.change)
     touched = [name for name in chosen.change.touches if name in changed]

@@ -203,6 +203,7 @@ def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
 
 def _without_settled_seed(state: RunState, proposal: Proposal, evidence: Evidence, model: ModelFacts) -> Evidence:
     """Drops the plan's findings about the seed, which are about the unchanged file, if the change has set one."""
+    # The change may have followed their advice.
     others = tuple(finding for finding in evidence.found if not is_about_seed_of(finding, model))
     new = proposal.changeset.new_specs.get(CELLS)
     if len(others) == len(evidence.found) or new is None:

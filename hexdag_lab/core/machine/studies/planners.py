@@ -66,6 +66,7 @@ def _decisions(proposals: list[Proposal]) -> FrozenDict[str]:
 
 def _without_code(dag: Dag, version: int, withheld: frozenset[str]) -> Dag:
     """The graph as an experiment's planner may see it: without the code that the study withholds."""
+    # An experiment may change the planner.
     entries = sorted(dag.entries.items())
     return Dag.from_entries([(_bare(entry.spec, name in withheld), entry.wires) for name, entry in entries], version)
 

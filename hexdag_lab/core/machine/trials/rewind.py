@@ -57,6 +57,7 @@ class RewoundPass(NamedTuple):
 
     def reservation_for(self, call: CallReservation) -> CallReservation:
         """Makes the call replay the next recorded answer, if any. It loses its key, so the run never reuses it."""
+        # The answer may be that to another prompt, or a second one.
         ledger, left = self.state.ledger, self.calls_left
         if not left or not is_outermost(call.place):
             return replace(call, key="") if call.key in ledger.answers else call

@@ -163,6 +163,7 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
 
 def _is_left_to_owner(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> bool:
     """Whether the owner decides a queue's change for agents that abstain or are absent, as until it is tested."""
+    # Agents that wait for the test must not end the proposal before anybody can start that test.
     others = [seat for seat in electorate.seats if seat.id != electorate.owner]
     if not (electorate.changes_queue and electorate.needs_person) or any(seat.human for seat in others):
         return False

@@ -204,6 +204,7 @@ def _related(first: type, second: type) -> bool:
 
 def _is_subclass(kind: type, base: type) -> bool:
     """Like `issubclass`, but a class of the same name counts too, because a cell that runs again makes a new one."""
+    # A node gets its inputs as objects of its own class of that name.
     names = {(each.__module__, each.__qualname__) for each in kind.__mro__}
     return (base.__module__, base.__qualname__) in names or issubclass(kind, base)
 
