@@ -151,7 +151,8 @@ def _as_list(value: Any) -> Any:
 
 
 def _planned_params(operation: Operation) -> Any:
-    """A planner may also write out the list of a map, and values for parameters that have no type."""
+    """The model of the parameters that a planner may give an operation."""
+    # A planner may also write out the list of a map, and values for parameters that have no type.
     if operation.params is not None:
         return operation.params
     more: dict[str, Any] = {}

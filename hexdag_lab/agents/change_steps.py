@@ -201,7 +201,7 @@ class _Draft:
             raise DagError(f"{param} takes {wanted}, but {source} is {type_text(kind)}; name another source")
 
     def _with_types(self, spec: NodeSpec) -> NodeSpec:
-        """A stored node has no function, and so no annotations, but its operation has."""
+        """The spec of the node's operation, if any. Unlike a stored node, it has a function, and so annotations."""
         operation = self._by_key.get(key_of(spec))
         return spec if operation is None else operation.spec
 

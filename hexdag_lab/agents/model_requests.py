@@ -372,7 +372,7 @@ class LimitedModel(WrapperModel):
             self._book(tokens, self._price(tokens) if cost is None else cost)
 
     def _book(self, tokens: tuple[int, int], cost: Fraction | None) -> None:
-        """Only an answer tells whether the name of a deployment has a price."""
+        """Book an answer's tokens and cost, and warn if it has no price, which only an answer tells of a deployment."""
         self._attempt.book(tokens, cost or Fraction(0))
         self._attempt.is_priced = cost is not None
         if cost is None and any(tokens) and self._mind.cost is not None and self._mind.rehearse is None:

@@ -64,7 +64,7 @@ def own_proposal_text(state: RunState, proposal: Proposal) -> str:
 
 
 def _labels(proposal: Proposal) -> dict[str, str]:
-    """new1, new2, … by the names of the added nodes, upstream ones first."""
+    """Map the names of the added nodes to new1, new2, …, upstream ones first."""
     change = proposal.changeset
     order = TopologicalSorter[str]()
     for name in change.added:

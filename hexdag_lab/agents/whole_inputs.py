@@ -124,7 +124,7 @@ class WholeInputs:
 
 
 def _has_shape(value: Any) -> bool:
-    """Tables and arrays print their corners, which say what they are."""
+    """Whether `value` is a table or an array. Those print their corners, which say what they are."""
     return isinstance(getattr(value, "shape", None), tuple)
 
 

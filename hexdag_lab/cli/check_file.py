@@ -109,7 +109,7 @@ def _exit_code(report: Report, fixed: tuple[Finding, ...]) -> int:
 
 
 def _identify(finding: Finding) -> tuple[object, ...]:
-    """The run of its fix may have changed what a finding says."""
+    """Identify a finding by its check and place, because the run of its fix may have changed what it says."""
     return finding.check, finding.file, finding.cell, finding.line
 
 

@@ -123,7 +123,7 @@ def _open_queue(lab: Lab, server: ScriptedEndpoint, shop: Shop, run_id: str | No
 
 
 def _end_queue(run: Queue) -> None:
-    """A queue does not end by itself, and after Ctrl-C its refund would stay in the inbox."""
+    """Finish or cancel the demo's queue. It does not end by itself, and after Ctrl-C its refund would stay open."""
     if desk_script.LATER_TICKETS.keys() <= run.cases.keys():
         with suppress(HexdagError):
             run.finish()

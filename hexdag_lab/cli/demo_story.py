@@ -66,7 +66,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
 
 
 def _modeller(model: Endpoint) -> Agent:
-    """Raises if the model's package or key is missing."""
+    """Return the demo's model agent. Raises if the model's package or key is missing."""
     from hexdag_lab.llm import LLMAgent
 
     return LLMAgent(

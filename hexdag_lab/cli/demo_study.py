@@ -179,6 +179,6 @@ class _DemoScreen(DriverScreen):
 
 
 def _stop_studies(run: Run) -> None:
-    """After Ctrl-C, no agent would come back to an open study."""
+    """Stop the run's studies, because after Ctrl-C no agent would come back to an open one."""
     for study in run.studies:
         study.stop()

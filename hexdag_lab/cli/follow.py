@@ -125,7 +125,7 @@ class _Screen:
         return bool(state.resting)
 
     def _print_long_question(self, state: RunState) -> None:
-        """The screen would cut it, and it may have the arguments of an action."""
+        """Print a long question above the screen, which would cut it. It may have the arguments of an action."""
         if self._asked is None or self._asked not in state.questions or self._above:
             return
         text = Text(question_card(state, state.questions[self._asked], self._person).text)

@@ -221,7 +221,8 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
 
 
 def _mention_earlier_change(study: Study, person: str) -> None:
-    """`--again` submits the last study's change in the user's name before agents start, even if an agent found it."""
+    """Print a note if the first experiment is the last study's change."""
+    # `--again` submits that in the user's name before agents start, even if an agent found it.
     experiments = study.experiments
     if experiments and experiments[0].by == person:
         text = f"{experiments[0].id} is the change that the last study proposed. It is measured again in your name."

@@ -131,6 +131,6 @@ def _recover_pulls(options: argparse.Namespace) -> None:
 
 
 def _print_error(error: Exception) -> None:
-    """Further lines are indented, because a message may quote a node or an agent."""
+    """Print an error with secrets masked. Further lines are indented, as a message may quote a node or an agent."""
     text = "\n".join([str(error), *(getattr(error, "__notes__", ()) if isinstance(error, Refused) else ())])
     print("hexdag-lab: " + masked_text(safe(text)).replace("\n", "\n    "), file=sys.stderr)

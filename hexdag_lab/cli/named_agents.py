@@ -103,7 +103,8 @@ def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
 
 
 def _cost_of_program(text: str, options: argparse.Namespace) -> float | None:
-    """Beside a model, `--cost` has always been the model's, so a program that cannot be limited gets a warning."""
+    """The cost limit for a program, or None with a warning if it cannot be limited and a model is named too."""
+    # Beside a model, `--cost` has always been the model's.
     cost: float | None = options.cost
     can_be_limited = _is_assistant(text) and PROGRAMS[text.partition(":")[0]].cost_flag
     if cost is None or can_be_limited or not any(_is_model(other, options) for other in options.named):

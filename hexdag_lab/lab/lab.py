@@ -513,7 +513,7 @@ class Lab:
     def _start_queue(
         self, name: str, dag: Dag, terms: QueueTerms, inputs: Mapping[str, Any], options: dict[str, Any]
     ) -> bool:
-        """Returns False if another process has made it in the meantime."""
+        """Start the queue's run. Return False if another process has made it in the meantime."""
         graph = with_current_code(dag)
         try:
             self._start(graph, defining_file(dag), run_id=name, inputs=self._kept(inputs), queue=terms, **options)

@@ -103,7 +103,7 @@ def _class_of(default: ast.expr | None, names: ClassNames) -> type | None:
 
 
 def _member(kind: Any, value: Any) -> Any:
-    """Tables show the member of an enum by its name, so take that as well as its value."""
+    """Return the enum member that `value` names, since tables show members by name; otherwise `value` itself."""
     members: Mapping[str, Enum] = kind.__members__ if isinstance(kind, EnumType) and isinstance(value, str) else {}
     return members[value] if members and value in members and all(m.value != value for m in members.values()) else value
 

@@ -116,7 +116,8 @@ class ProposalHandle(ProposalView):
         return self._connection.feed(self._run_id).state
 
     def _read(self, node: str, fence: int, value: ValueRef) -> Any:
-        """The reader is not kept: the digest of a function that uses this handle would walk the whole lab."""
+        """Load a node's stored value."""
+        # The reader is not kept: the digest of a function that uses this handle would walk the whole lab.
         return self._connection.client.reader(self._run_id)(node, fence, value)
 
     @property

@@ -330,7 +330,7 @@ class Queue(Run):
 
 
 def _telling_of_delay(is_over: Callable[[RunState], bool]) -> Callable[[RunState], bool]:
-    """An outage or an unloadable version can make a wait last for hours, so the user hears of it once."""
+    """Wrap `is_over` to tell the user once of an outage or an unloadable version, which can last for hours."""
     has_told = False
 
     def check(state: RunState) -> bool:

@@ -155,7 +155,7 @@ class ProposalTest:
         return self._summary(wait(self._feed, self._has_ended, timeout, _nobody, mentions_rejections=False))
 
     def _check_led(self) -> None:
-        """Without a leader, a wait would never end."""
+        """Raise if the test has not ended and no process leads its run, because a wait would never end."""
         state = self._feed.state
         if not self._has_ended(state) and not self._connection.goes_on(state.run):
             text = f"the test of {self._id} has not ended, and no process works on it"

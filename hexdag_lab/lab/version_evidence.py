@@ -332,7 +332,8 @@ def _with_verdict(
 
 
 def _on_compared_rows(evidence: Evidence, pair: PairedMeasure, passes: PairedPasses) -> Evidence:
-    """Both scores leave out the rows whose calls have failed, and rows that share a call are a group."""
+    """Return `evidence` with the scores of the compared rows."""
+    # Both scores leave out the rows whose calls have failed, and rows that share a call are a group.
     return replace(
         evidence,
         before=pair.before,

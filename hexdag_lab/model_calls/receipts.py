@@ -93,7 +93,7 @@ def bill_for(id_: str, retrieval: ModelRequest, end: CallEnd, models: Models) ->
 
 
 def _digest_of_response(answer: ModelAnswer) -> str:
-    """A gateway's id may be long, and hold anything."""
+    """The digest of the response's id, or "". A gateway's id may be long, and hold anything."""
     return digest_at("", "response", answer.response_id) if answer.response_id else ""
 
 
@@ -182,7 +182,7 @@ def _begins(address: str, value: str) -> bool:
 
 
 def _variable_with(key: str, variables: dict[str, str], provider: str) -> str:
-    """Several variables may have one value, as the keys for a local server do."""
+    """The name of the likeliest variable that holds `key`. Several may, as with the keys for a local server."""
     names = sorted(name for name, value in variables.items() if key and value == key)
     vendor = provider.rpartition(".")[2].upper()
     return min(names, key=lambda name: (vendor not in name, "KEY" not in name), default="")

@@ -197,5 +197,5 @@ def schema_order(content: bytes) -> str:
 
 
 def _spellings_of(secret: str) -> set[str]:
-    """A server may repeat a secret inside a URL, or with the slashes escaped as JSON allows."""
+    """The forms in which a server may repeat a secret: plain, quoted for a URL, or with JSON's escaped slashes."""
     return {secret, quote(secret, safe="", errors="replace"), secret.replace("/", "\\/")}

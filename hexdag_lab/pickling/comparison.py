@@ -142,7 +142,7 @@ def _fact_of(variable: str, part: ObjectPart, *, with_state: bool) -> Fact | Non
 
 
 def _is_in_object(part: ObjectPart) -> bool:
-    """Plain data is always copied exactly."""
+    """Whether `part` is inside an instance of a class. Plain data is always copied exactly."""
     return any(is_instance(holder.value) for holder in part.holders())
 
 
@@ -264,7 +264,8 @@ def _tool_differences(fact: Fact, found: Fact | None, copy: dict[str, ObjectPart
 
 
 def _is_marked_elsewhere(fact: Fact, copy: dict[str, ObjectPart]) -> bool:
-    """A framework may keep its tools in another order, or under random ids."""
+    """Whether the copy has this marked tool at another place."""
+    # A framework may keep its tools in another order, or under random ids.
     in_its_place = copy[fact.path].value if fact.path in copy else None
     if inspect.isroutine(in_its_place) and getattr(in_its_place, "__name__", "") == fact.shown:
         return False

@@ -20,7 +20,7 @@ def reduced(value: Any) -> tuple[Any, ...] | None:
 
 
 def _is_imported(variable: ContextVar[Any]) -> bool:
-    """The code of its module would go on using the original."""
+    """Whether an imported module holds `variable`. Its code would go on using the original."""
     modules = (module for name, module in list(sys.modules.items()) if name not in ("__main__", "__mp_main__"))
     return any(value is variable for module in modules for value in list(getattr(module, "__dict__", {}).values()))
 

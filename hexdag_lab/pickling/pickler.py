@@ -210,7 +210,7 @@ class Unpickler(_ArrayUnpickler):
         return made
 
     def _fill(self, cls: type, state: Any) -> type:
-        """Do not change an existing class."""
+        """Set the state of a newly made class, and return it. An existing class is left unchanged."""
         if cls not in self._found:
             inner._class_setstate(cls, state)
             for name, attributes in (state[1] or {}).get(_MEMBERS, {}).items():

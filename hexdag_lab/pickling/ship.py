@@ -500,7 +500,8 @@ load = _Loaded(256)
 
 
 def _is_loaded_afresh(cached: LoadedCode, data: bytes) -> bool:
-    """A retry must not continue an agent's conversation, and another node may have undone the work of `setup=`."""
+    """Whether cached code has to be loaded again."""
+    # A retry must not continue an agent's conversation, and another node may have undone the work of `setup=`.
     if cached.unchecked or cached.setup or (traits_of(data) or Traits()).agent:
         return True
     return cached.messages is not None and cached.messages != count_messages(cached.fn)
@@ -658,7 +659,7 @@ def _is_retrying(obj: Any) -> bool:
 
 
 def _blank_retrying(cls: type) -> Any:
-    """Stored code names this."""
+    """Make an empty instance of a retrying class, with its own thread-local state. Stored code names this function."""
     retrying: Any = object.__new__(cls)
     retrying._local = threading.local()
     return retrying

@@ -56,7 +56,7 @@ def _text_of(part: Any) -> str:
 
 
 def _is_missing(value: Any) -> bool:
-    """A table has its own ways to say None."""
+    """Whether `value` is None, or one of a table's ways to say so: NaN, NA or NaT."""
     is_nan = isinstance(value, Real | Decimal) and value != value
     return value is None or is_nan or type(value).__name__ in ("NAType", "NaTType")
 

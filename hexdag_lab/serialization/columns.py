@@ -44,7 +44,7 @@ class _Call:
 
 
 def _array(array: Any) -> Reduced | None:
-    """numpy has no buffers for times, objects, and arrays with gaps."""
+    """Reduce a large array of times or objects, or with gaps, for which numpy has no buffer; None for others."""
     if array.nbytes <= LARGE or not array.dtype.isnative:
         return None
     np = sys.modules["numpy"]

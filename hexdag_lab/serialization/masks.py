@@ -69,7 +69,7 @@ class _Verbatim(str):
 
 
 def _masked_ends(text: str) -> str:
-    """`Repr` shows the beginning and the end of a long text."""
+    """Mask the secrets in `text`. Of a long text only the two ends are kept, since `Repr` shows no more."""
     if len(text) > 2 * MAX_SECRET:
         text = text[:MAX_SECRET] + text[-MAX_SECRET:]
     return masked_field("", text, environment_secrets())

@@ -103,7 +103,7 @@ def _mapped_again(source: Bytes, block: Block | None) -> Bytes | None:
 
 
 def _is_equal(first: Bytes, second: Bytes) -> bool:
-    """Unlike numpy, `memcmp` needs no memory, and stops at the first difference."""
+    """Compare two buffers with `memcmp`, which unlike numpy needs no memory, and stops at the first difference."""
     return bool(_libc().memcmp(first.ctypes.data, second.ctypes.data, first.nbytes) == 0)
 
 
@@ -154,7 +154,7 @@ def _mapped(buffer: Sealed) -> Bytes:
 
 @cache
 def _libc() -> ctypes.CDLL:
-    """Before Python 3.13, each `mmap.mmap` keeps a descriptor open."""
+    """Load libc for `mmap`, `munmap` and `memcmp`. Before Python 3.13, each `mmap.mmap` keeps a descriptor open."""
     libc, pointer, size, number = ctypes.CDLL(None), ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
     libc.mmap.argtypes, libc.mmap.restype = (pointer, size, number, number, number, ctypes.c_long), pointer
     libc.munmap.argtypes, libc.memcmp.argtypes = (pointer, size), (pointer, pointer, size)

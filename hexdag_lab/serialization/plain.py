@@ -249,7 +249,7 @@ def _dtype(layout: Any) -> Any:
 
 
 def _check_text(array: Any) -> None:
-    """numpy would make broken strings from numbers that are not code points."""
+    """Raise if a text array has numbers that are not code points, from which numpy would make broken strings."""
     for name in array.dtype.names or ():
         _check_text(array[name])
     if array.dtype.kind == "U" and array.size:

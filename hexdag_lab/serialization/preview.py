@@ -392,7 +392,8 @@ def outline_of(value: Any) -> Outline:
 
 
 def _outline(value: Any, depth: int, *, columns: bool) -> Outline:
-    """`columns`: the value is one of several dicts with the same keys, so these are column names."""
+    """Describe the type and shape of `value`, down to `depth` levels."""
+    # `columns`: the value is one of several dicts with the same keys, so these are column names.
     kind = type(value).__name__[:NAME]
     library = str(type(value).__module__).partition(".")[0]
     if library in _ARRAYS and isinstance(shape := getattr(value, "shape", ()), tuple):

@@ -28,7 +28,7 @@ def html_of(kind: str, text: str, data: Any) -> str:
 
 
 def _markdown(text: str) -> str:
-    """Without HTML, and without images, whose addresses could carry data to another host."""
+    """Render Markdown without raw HTML, and without images, whose addresses could carry data to another host."""
     from markdown_it import MarkdownIt  # workers never need it
 
     parser = MarkdownIt("js-default", {"breaks": True}).disable(["image", "reference", "entity"])

@@ -38,7 +38,7 @@ def fields_of(value: Any) -> dict[Any, Any] | None:
 
 
 def _has_own_repr(kind: type) -> bool:
-    """A handwritten repr may leave out a secret."""
+    """Whether `kind` has a handwritten repr, which may leave out a secret on purpose."""
     method = kind.__repr__
     if hasattr(method, "__wrapped__"):  # as `dataclass` makes it
         return False

@@ -60,7 +60,7 @@ def _demo(options: argparse.Namespace) -> int:
 
 
 def _implied_name(options: argparse.Namespace) -> str:
-    """A flag of an earlier release still runs the demo that it ran then."""
+    """The demo that the flags imply. A flag of an earlier release still runs the demo that it ran then."""
     if options.seed is not None:
         return "notebook"
     if _names_model(options):

@@ -160,7 +160,7 @@ def _has_extension(name: str) -> bool:
 
 
 def _sandbox() -> CheckResult:
-    """Only studies need it, so its lack is not a problem."""
+    """Report whether this machine can run a sandbox. Only studies need one, so its lack is not a problem."""
     why = obstacle()
     return CheckResult("sandbox", f"not available for studies: {why}" if why else "this machine can sandbox studies")
 
@@ -250,7 +250,7 @@ async def _blobs(url: str) -> list[CheckResult]:
 
 
 def _key(file: Path) -> CheckResult:
-    """Only the owner may read the key, because it can sign for the whole lab."""
+    """Check that only the owner can read the key, because it can sign for the whole lab."""
     if not file.exists():
         return CheckResult("key", f"there is none in {file.parent} yet; the first lab creates it")
     mode = file.stat().st_mode & 0o777

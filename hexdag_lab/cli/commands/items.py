@@ -83,7 +83,7 @@ def _items(options: argparse.Namespace) -> None:
 
 
 def _stage_items(view: RunView, options: argparse.Namespace) -> None:
-    """The items of a queue's stage are its cases."""
+    """Print or export the items of a queue's stage, which are its cases."""
     from hexdag_lab.views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
     from hexdag_lab.views.render.terminal_items import row_lines
 

@@ -117,7 +117,7 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
 
 
 def _change_queue(lab: Lab, change: Callable[[Run, argparse.Namespace], object], options: argparse.Namespace) -> int:
-    """A queue has no end to wait for, so its work is left to its own process."""
+    """Apply `change` to a queue, and print the outcome. A queue has no end to wait for, so its own process goes on."""
     queue = lab.open_run(options.run)
     assert isinstance(queue, Queue)
     outcome = change(queue, options)

@@ -118,7 +118,8 @@ def _runs(options: argparse.Namespace) -> None:
 
 
 def _count_passed(lab: Lab, row: RunRow) -> int:
-    """`row.done` also counts failed, blocked and cancelled nodes, so a run that ended badly would look complete."""
+    """Count the nodes that have passed."""
+    # `row.done` also counts failed, blocked and cancelled nodes, so a run that ended badly would look complete.
     if row.status not in (RunStatus.FAILED, RunStatus.CANCELLED):
         return row.done
     try:
@@ -145,7 +146,7 @@ def _serve(options: argparse.Namespace) -> None:
 
 
 def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
-    """Without a seat, an address could not vote."""
+    """Add the named people to the open runs, because an address cannot vote without a seat."""
     from hexdag_lab.lab.reviewers import add_to_open_runs
 
     active = [row.id for row in lab.runs() if row.open or row.status in GOING_ON]

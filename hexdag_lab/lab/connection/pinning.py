@@ -83,7 +83,7 @@ def _runs_in_this_process(connection: Connection) -> bool:
 
 
 def _without_caches(files: drift.ModuleSources, caches: ModuleCaches) -> dict[str, module_files.ModuleFile]:
-    """Nobody approves what a try in the notebook has left in a cache, so a version begins without it."""
+    """Return the modules without their caches' content: nobody approves what a try in the notebook has left there."""
     return {name: file._replace(state=without(name, file.state, caches.holds)) for name, file in files.items()}
 
 

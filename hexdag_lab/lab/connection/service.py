@@ -171,7 +171,7 @@ class Service:
         return going_on, away
 
     async def _stop_or_idle(self, controller: Controller) -> None:
-        """Until it is to stop, or there has been nothing to do for long."""
+        """Wait until a stop is requested, or there has been nothing to do for long."""
         if self._idle is None:
             await self._stopping.wait()
             return

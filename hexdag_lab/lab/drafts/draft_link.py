@@ -173,7 +173,7 @@ def _named(known: Mapping[str, CopyStatus], teller: str) -> dict[str, CopyStatus
 
 
 def _row(writes: Sequence[Write]) -> tuple[int, bytes]:
-    """As many of the writes as one row takes."""
+    """Pack as many of the writes as fit in one row, and return their count and the bytes."""
     count = len(writes)
     while True:
         data = pack(writes_to_data(writes[:count]))

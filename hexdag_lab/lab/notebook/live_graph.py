@@ -300,7 +300,7 @@ class LiveGraph(FollowingRun):
         self.defined = found
 
     def _left_to_planners(self) -> set[str]:
-        """With a goal, the nodes of the catalog run only as part of a plan, although cells define them."""
+        """The catalog's nodes that, with a goal, run only as part of a plan, although cells define them."""
         state = self.feed.state
         if not state.discussion.goal:
             return set()
@@ -491,7 +491,8 @@ class LiveGraph(FollowingRun):
         )
 
     def _held_for_retry(self, state: RunState, change: Changeset) -> dict[str, NodeSpec]:
-        """New code starts a failed node again, so a corrected key stays out until a retry or a cell asks for it."""
+        """The changed nodes that await a retry and that no cell has asked for."""
+        # New code starts a failed node again, so a corrected key stays out until a retry or a cell asks for it.
         dag = change.target
         if dag is None:
             return {}
@@ -591,7 +592,8 @@ class LiveGraph(FollowingRun):
 
 
 def _may_be_own_doing(state: RunState, change: Changeset, name: str) -> bool:
-    """On the inline pool, a node may fill a list in the notebook's own module. Each rerun would then cause the next."""
+    """Whether only module state has changed for a node that ran inline, and so may have changed it itself."""
+    # A node may fill a list in the notebook's own module. Each rerun would then cause the next.
     if change.target is None or name not in state.nodes or state.nodes[name].worker != "inline":
         return False
     changed = changed_names(state.dag.nodes[name].code, change.target.nodes[name].code)

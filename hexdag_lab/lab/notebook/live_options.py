@@ -67,7 +67,7 @@ def _differs(state: RunState, name: str, value: Any) -> bool:
 
 
 def _is_same_policy(given: Policy | None, stored: Policy) -> bool:
-    """A user's own class counts by its name, because its pickle may differ between sessions."""
+    """Whether two policies are equal. A user's own class counts by name, as its pickle may differ between sessions."""
     text = repr(stored)
     for own in own_parts(stored):
         text = text.replace(own.code, "")

@@ -151,9 +151,9 @@ def _seconds(rec: NodeRecord, now: float) -> float:
 
 
 def _seconds_for_all_items(state: RunState, name: str, rec: NodeRecord) -> float:
-    """The last pass of a map may have kept its items, but an edit repeats them all.
-
-    Calls of models may be replayed, so those are guarded by their price instead."""
+    """Estimate how long a map takes for all its items, from earlier versions with the same code."""
+    # The last pass may have kept its items, but an edit repeats them all. Calls of models may be replayed, so those are
+    # guarded by their price instead.
     if not rec.items.total or state.ledger.account(name).totals.calls:
         return 0.0
     longest = 0.0

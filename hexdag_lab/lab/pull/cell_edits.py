@@ -60,5 +60,5 @@ def executed_cells(texts: Iterable[str]) -> tuple[SourceCell, ...]:
 
 @lru_cache(maxsize=2000)
 def _cell(index: int, text: str) -> SourceCell:
-    """Cached, so that a cell is parsed once."""
+    """Return the `SourceCell` of a notebook cell. It is cached, so that a cell is parsed once."""
     return SourceCell("the notebook", index, text, in_notebook=True)

@@ -117,7 +117,8 @@ class _Merge:
                 yield f"{text}; give one of the two another name, or undo that change with run.revert(…)"
 
     def _order(self, history: NodeHistory) -> tuple[bool, bool, bool, int, str]:
-        """A decorator comes before the calls that inherit from it, and a node is removed after those that need it."""
+        """The sort key for merging nodes."""
+        # A decorator comes before the calls that inherit from it, and a node is removed after those that need it.
         site, removed = self._space.before.get(history.name), history.removed is not None
         level = history.last.version.dag.level(history.name)
         is_call = site is not None and site.is_call

@@ -65,7 +65,8 @@ def merge_cells(file: str, cells: Mapping[int, str], history: TextsOverTime, pro
 
 
 def _find_cell(cells: Mapping[int, str], number: int, texts: Sequence[str]) -> int | None:
-    """A cell is known by its text, because the user may have added or moved cells. Of two alike, neither is guessed."""
+    """Return the number of the cell that best matches one of `texts`; None if there is none, or a tie."""
+    # A cell is known by its text, because the user may have added or moved cells.
     if cells.get(number) in texts:
         return number
     matches = [key for key, text in cells.items() if text in texts]
@@ -113,7 +114,8 @@ def _only_appends(texts: Sequence[str]) -> bool:
 
 
 def _with_lines_below(history: TextsOverTime, whole: WholeFile) -> TextsOverTime:
-    """If a change only appends to a block, the next lines tell whether the script has it. They may look much alike."""
+    """Extend each block to which a change only appends with the lines below it."""
+    # Those tell whether the script has the change, and may look much like the appended ones.
     lines = lines_of(whole.cells[0][1])
     blocks = {number: list(texts) for number, texts in sorted(history.items())}
     for number in list(blocks):

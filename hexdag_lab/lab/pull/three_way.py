@@ -155,7 +155,7 @@ class _TextMerge:
         return distance(self.base, self.mine) >= distance(self.base, self.new) + distance(self.new, self.mine)
 
     def _check_twins(self) -> None:
-        """After a pull, a line that it took away must not be mistaken for its twin further down."""
+        """Raise `SameLine` if a line that a pull took away may be mistaken for its twin further down."""
         last = max((self.located[b] for b in self.kept if b in self.located), default=-1)
         for b, m in self.same.items():
             is_gone = b not in self.kept and (b not in self.replaced or self.replaced[b] in self.arrived)
@@ -163,7 +163,7 @@ class _TextMerge:
                 raise SameLine(self.base[b].text)
 
     def _kept_line(self, b: int) -> list[LogicalLine]:
-        """The change may give a line another layout, or move it into a block or out of one."""
+        """Return my version of the kept base line `b`, with any new layout or indentation from the change."""
         if b not in self.located:
             return []
         m = self.located[b]

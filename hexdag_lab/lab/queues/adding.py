@@ -71,7 +71,8 @@ def _add(
 
 
 def _warn_of_unfinished(name: str, rows: Iterable[CaseRecord]) -> None:
-    """If one was handled by hand, an approval or a `retry()` would handle it again."""
+    """Warn of begun cases that `done=True` does not end."""
+    # If one was handled by hand, an approval or a `retry()` would handle it again.
     if keys := [row.key for row in rows if row.leases and (row.is_open or row.state == "failed")]:
         text = f"queue {name} has already begun {first_few(keys, MAX_NAMED)}, and done=True does not end such a case"
         warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or hexdag-lab cases --cancel", UserWarning)

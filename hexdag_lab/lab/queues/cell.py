@@ -165,7 +165,8 @@ def _update_proposal(connection: Connection, name: str, change: Changeset, own: 
 
 
 def _describe_dropped_code(state: RunState, before: list[Proposal]) -> Iterator[str]:
-    """The cell has one open proposal, so a call with only `inputs` takes the place of one with the graph."""
+    """Yield a note for each edit of nodes whose proposal has just ended."""
+    # The cell has one open proposal, so a call with only `inputs` takes the place of one with the graph.
     for proposal in before:
         if proposal.changeset.nodes and not proposal.terminal and state.proposals[proposal.id].terminal:
             nodes = listed(sorted(proposal.changeset.nodes))

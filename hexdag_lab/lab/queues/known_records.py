@@ -64,7 +64,8 @@ class KnownRecords:
         return [case for case in offered if case.key not in old_keys]
 
     def _earlier_fields(self, fields: KeyFields) -> set[KeyFields]:
-        """Keys from a poll or a dict name no fields, so the oldest and the newest case have to show them."""
+        """The other sets of fields from which the queue's existing keys may have been made."""
+        # Keys from a poll or a dict name no fields, so the oldest and the newest case have to show them.
         earlier = {fields[:end] for end in range(1, len(fields))}
         for key in map(self.queue.key_at, {0, self.queue.total - 1}):
             if (row := self.queue.case(key)) is not None:

@@ -66,7 +66,8 @@ def _plain_expect(expect: object) -> dict[str, Any]:
 
 
 def _with_numbers(value: Any) -> Any:
-    """A `Decimal` would be stored as text, and "45" is not "45.00". Real texts stay, as "3.10" is not "3.1"."""
+    """Return `value` with each `Decimal` as a float, where that is exact."""
+    # A `Decimal` would be stored as text, and "45" is not "45.00". Real texts stay, as "3.10" is not "3.1".
     if isinstance(value, Mapping):
         return {name: _with_numbers(inner) for name, inner in value.items()}
     if isinstance(value, list | tuple) and not hasattr(value, "_fields"):
@@ -126,7 +127,7 @@ def _check_calls(connection: Connection, case: Case, tool: str, wanted: Any) -> 
 
 
 def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspect.Parameter]:
-    """Only approved code is loaded."""
+    """Return the parameters of a marked tool, or [] if it is not found. Only approved code is loaded."""
     state = case.run_state
     for stage in graph_of(state).stages:
         with suppress(Exception):  # it lacks that tool, or this process lacks one of its libraries

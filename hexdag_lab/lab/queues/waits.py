@@ -101,7 +101,8 @@ def _has_asking_shared_node(state: RunState) -> bool:
 
 
 def _is_polling(state: RunState, start: RunState) -> bool:
-    """Later polls do not count, or a short `every=` would keep a wait from ending."""
+    """Whether a poll that was under way or requested at `start` has yet to end."""
+    # Later polls do not count, or a short `every=` would keep a wait from ending.
     then, now = queue_of(start).polls, queue_of(state).polls
     is_behind = now.ended < then.ended + then.is_under_way + then.is_requested
     return is_behind and (now.is_under_way or now.is_requested)

@@ -136,7 +136,8 @@ class PairedPasses:
         yield from map(self._unknown_batches, (self._before, self._after))
 
     def _other_grader(self) -> str:
-        """Marks know neither their labels nor their metric, so the code that has given them must be the same."""
+        """Say why the marks of the two versions cannot be compared; empty if they can."""
+        # Marks know neither their labels nor their metric, so the code that has given them must be the same.
         old, new = self._before.rows, self._after.rows
         if old is None or new is None or new.score.metric != MEAN:
             return ""
@@ -254,7 +255,7 @@ def _is_mean(scored: Score) -> bool:
 
 
 def _only_embeds(calls: NodePass) -> bool:
-    """The embedding of a text does not depend on the others in its batch."""
+    """Whether all calls are embeddings, which do not depend on the other texts in their batch."""
     return all(entry.receipt.operation == "embeddings" for entry in calls.entries)
 
 

@@ -223,7 +223,8 @@ class TracedRows:
 
     @cached_property
     def _label_column(self) -> RowColumn | None:
-        """If no answer is right, or a judge grades them, the labels are the one column that is left."""
+        """The column of labels, or None if that is unclear."""
+        # If no answer is right, or a judge grades them, the labels are the one column that is left.
         if self._graded:
             return self._graded[-1][1]
         columns = self._possible_labels

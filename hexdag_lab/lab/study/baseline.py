@@ -72,7 +72,8 @@ def holdout_doubts(dag: Dag, terms: StudyTerms, measure: Measure | None) -> Iter
 
 
 def _with_key(view: RunView, terms: StudyTerms) -> StudyTerms:
-    """If the holdout lacks the objective's key and was given none, take its own `metric=`, or its whole result."""
+    """Return `terms` with the holdout's own `metric=`, or its whole result, if it lacks the objective's key."""
+    # A holdout that was given a key keeps it.
     node = terms.holdout_node
     if terms.holdout != node or _has_score(view, node, terms.metric):
         return terms

@@ -153,7 +153,8 @@ def _checked_module(path: str, given: object, old: str) -> str:
 
 
 def _with_secrets(old: str, text: str) -> str:
-    """An agent sends back the masks that it was shown. No diff would show that they replace real secrets."""
+    """Return `text` with the secrets of `old` in place of their masks."""
+    # An agent sends back the masks that it was shown. No diff would show that they replace real secrets.
     masked = masked_code(old).split("\n")
     lines = old.split("\n")
     pairs: list[tuple[str, str]] = []

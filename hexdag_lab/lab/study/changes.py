@@ -91,7 +91,7 @@ def _shipped(shipping: Shipping, change: Changeset) -> dict[str, NodeChange]:
 
 
 def _without_dropped_values(dag: Dag, code: Mapping[str, str], shipping: Shipping) -> Dag:
-    """New code starts from the values of the old code, unless it lacks their parameter or gives it a new default."""
+    """Return `dag` without the old values of parameters that the new code lacks, or gives a new default."""
     nodes = {}
     for name in code.keys() & set(dag):
         spec, function = dag.nodes[name], _functions(code[name]).get(name)

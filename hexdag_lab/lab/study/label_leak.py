@@ -81,7 +81,8 @@ class _LabelSearch:
         yield from (private or possible).items()
 
     def _test_for_inputs(self) -> Callable[[Column], bool]:
-        """The holdout may take the inputs of its rows only for `row=`, and changed code may read those."""
+        """Return a test of whether a column holds the inputs of the holdout's rows."""
+        # The holdout may take those only for `row=`, and changed code may read them.
         from hexdag_lab.scores.measure import numbers_of
         from hexdag_lab.scores.row_marks import hashes_of_texts
         from hexdag_lab.scores.score import Score

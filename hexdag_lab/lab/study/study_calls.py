@@ -117,6 +117,7 @@ def calls_in_study(state: RunState, of_run: RunView, read: ReadBatch, reader: st
 
 
 def _is_on_open_rows(state: RunState, entry: CallEntry) -> bool:
-    """The objective has the labels, and other nodes may have the rows of the holdout."""
+    """Whether a call is from a node that may change, or from one between those and the objective."""
+    # The objective has the labels, and other nodes may have the rows of the holdout.
     terms, node = study_of(state).terms, entry.source.node
     return node != terms.objective and node in chain(state.dag, terms.may_change, terms.objective)

@@ -65,7 +65,7 @@ def _needed(tasks: Mapping[Any, Any], key: Any) -> dict[Any, Any]:
 
 
 def _named(tasks: Iterable[Any]) -> dict[Any, str]:
-    """Key -> the name of its node."""
+    """Map each Dask key to a unique, valid name for its node."""
     from dask.utils import key_split
 
     found: dict[Any, str] = {}

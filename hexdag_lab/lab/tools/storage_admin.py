@@ -122,7 +122,8 @@ async def _audit(store: Any, run: str, saved: Proof | None, blobs: Any) -> Audit
 
 
 async def _audit_run_or_file(storage: LabStorage, name: str, lab_key: str | None, saved: Proof | None) -> AuditReport:
-    """The run of a file's fixes has the file's name, and a saved head is then that of the run."""
+    """Audit the run or the file history called `name`, or both."""
+    # The run of a file's fixes has the file's name, and a saved head is then that of the run.
     store, blobs = storage.store, storage.blobs
     entry = await history_named(storage, name)
     if entry is None:

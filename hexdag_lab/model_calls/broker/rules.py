@@ -83,5 +83,5 @@ def _foreign_fields(part: Json) -> Iterator[str]:
 
 
 def _is_inline(value: object) -> bool:
-    """An object is looked at field by field."""
+    """Whether `value` is a data URL, or an object, whose fields are checked one by one."""
     return isinstance(value, dict) or (isinstance(value, str) and value.startswith("data:"))

@@ -153,7 +153,7 @@ class Broker:
         return "", "its key is not the run's; put the run's key into an environment variable, and run its node again"
 
     def _forward(self, line: BrokerLine, request: ModelRequest, route: ModelRoute, key: str, scope: Recorder) -> None:
-        """The tap of this process does the accounts, as for any node."""
+        """Send a request to the provider, and relay the answer. This process's tap books it, as for any node."""
         import httpx2
 
         url, headers = _address_with_key(request, route, key)
@@ -208,7 +208,7 @@ def _client() -> httpx2.Client:
 
 @cache
 def _make_client() -> httpx2.Client:
-    """It keeps no cookie, because it serves all attempts of this process."""
+    """Make the HTTP client. It keeps no cookie, because it serves all attempts of this process."""
     import httpx2
 
     tap.install()

@@ -158,13 +158,14 @@ def _read_message(message: Json, answer: ModelAnswer) -> None:
 
 
 def _side_usages(usage: Json) -> list[tuple[str, TokenUsage]]:
-    """The counts at the top cover only the iterations that write the message."""
+    """The model and usage of each iteration that does not write the message, which the top counts leave out."""
     apart = [each for each in objects_in(usage.get("iterations")) if each.get("type") not in _OF_MESSAGE]
     return [(as_text(each.get("model")), _merge_usage(TokenUsage(), each)) for each in apart]
 
 
 def _merge_usage(known: TokenUsage, usage: Json) -> TokenUsage:
-    """A later event has only the counts that have changed. "input_tokens" leaves out the cached ones."""
+    """Return `known` updated with the counts of an event."""
+    # A later event has only the counts that have changed. "input_tokens" leaves out the cached ones.
     uncached = known.input_tokens - known.cache_read_tokens - known.cache_write_tokens
     uncached = first_count(usage, "input_tokens") or uncached
     read = first_count(usage, "cache_read_input_tokens") or known.cache_read_tokens

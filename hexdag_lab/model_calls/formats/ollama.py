@@ -111,7 +111,7 @@ def _message(role: object, text: object, message: Json) -> ChatMessage:
 
 
 def _part(role: object, text: str, message: Json) -> PromptPart:
-    """Ollama names no type of an image. A browser tells it by the first bytes."""
+    """Return a message as a `PromptPart`. Ollama names no image type, but a browser tells it by the first bytes."""
     images = message.get("images")
     urls = [image_url("image/png", data) for data in images] if isinstance(images, list) else []
     return PromptPart.of_message(role, "\n".join([text, *["[image]"] * len(urls)]), urls)

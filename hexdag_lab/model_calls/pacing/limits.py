@@ -67,7 +67,8 @@ def _named_waits(headers: Mapping[str, str], text: str, now: float) -> Iterator[
 
 
 def _used_up(headers: Mapping[str, str], size: int, now: float) -> Iterator[_Limit]:
-    """OpenAI writes "x-ratelimit-reset-tokens", Anthropic "anthropic-ratelimit-tokens-reset"; others name no unit."""
+    """Yield each rate limit that the headers show to have no room for this call, and that resets soon."""
+    # OpenAI writes "x-ratelimit-reset-tokens", Anthropic "anthropic-ratelimit-tokens-reset"; others name no unit.
     by_unit: dict[str, dict[str, str]] = {}
     for name, value in headers.items():
         if found := _LIMIT_HEADER.fullmatch(name):

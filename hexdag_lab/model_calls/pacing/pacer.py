@@ -88,7 +88,7 @@ class PaceableHandle:
 
 
 def _size_of(request: ModelRequest) -> int:
-    """Providers count the token limit of an answer before they have written it."""
+    """Estimate a request's tokens, with the answer's limit, which providers count before they have written it."""
     prompt = request.most_usage().input_tokens // BYTES_IN_TOKEN
     return max(1, prompt + request.format.token_limit(request.body, default=0))
 

@@ -142,7 +142,7 @@ class SendQueue(Generic[Call]):
         return call.ready_at
 
     def _ready(self, now: float) -> list[Call]:
-        """They go in turn. But a probe often fails, so it takes the call with the most tries left."""
+        """The calls that may go now, in turn. A probe often fails, so it takes the call with the most tries left."""
         ready = [call for call in self.calls if self._ready_at(call) <= now]
         if self._is_probing:
             ready.sort(key=lambda call: call.refusals)

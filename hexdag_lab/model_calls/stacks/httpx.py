@@ -92,7 +92,7 @@ class _TappedTransport:
         return recording(None)
 
     def _may_be_call(self, request: Any) -> bool:
-        """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""
+        """Whether this POST may be a model call. A streamed body must say it is JSON: an upload may be of any size."""
         is_readable = isinstance(request.stream, self._httpx.ByteStream)
         return request.method == "POST" and (is_readable or "json" in request.headers.get("content-type", ""))
 

@@ -77,7 +77,7 @@ def _empty_response() -> Any:
 
 
 def _may_be_call(request: Any) -> bool:
-    """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""
+    """Whether this POST may be a model call. A streamed body must say it is JSON: an upload may be of any size."""
     if request.method != "POST" or not request.body or format_of(urlsplit(request.url).path) is None:
         return False
     return isinstance(request.body, str | bytes) or "json" in as_text(request.headers.get("content-type", ""))

@@ -24,7 +24,7 @@ def watch_smtplib(smtplib: Any) -> None:
 
 
 def _address_of(server: Any) -> str:
-    """smtplib keeps no port, and a host only if its constructor got one."""
+    """The server's host and port, by its socket: smtplib keeps no port, and a host only if its constructor got one."""
     try:
         peer, port = server.sock.getpeername()[:2]
     except (AttributeError, OSError, ValueError):  # it is closed, or its socket is a file

@@ -109,7 +109,8 @@ class Assignments:
             self.places.setdefault(place, SettingAssignment(is_call=True))
 
     def _search_modules(self) -> None:
-        """Most modules assign nothing, so they are searched again only after an import, a reload or a new variable."""
+        """Search the user's modules for assignments."""
+        # Most modules assign nothing, so they are searched again only after an import, a reload or a new variable.
         sizes = [(name, id(vars(module).get("__spec__")), len(vars(module))) for name, module in self._own.items()]
         specs = [vars(module).get("__spec__") for module in self._own.values()]  # so that their ids are not reused
         state = len(sys.modules), sizes, specs
@@ -148,7 +149,7 @@ class Assignments:
                     self._note_change(chain, _SettingsScope(names, local), runner)
 
     def _search_replaced_functions(self, names: dict[str, Any], runner: str) -> None:
-        """Only the text still has a function that was called and then defined again."""
+        """Search the functions that were called and then defined again, which only the text still has."""
         latest: dict[str, CodeEffects] = {}
         called = []
         for text in texts_of(names):
@@ -207,7 +208,7 @@ class Assignments:
             self._note(place, runner).is_call = True
 
     def _computed_changes(self, body: CodeEffects, scope: _SettingsScope) -> Iterator[VariablePath]:
-        """For `setattr(owner, name, …)`, try the words of its statement. If none fits, the name is `COMPUTED`."""
+        """Yield what a `setattr(owner, name, …)` may set: each word of its statement, and `COMPUTED` if none fits."""
         for owner, statement in body.computed:
             if place := self._place_of(owner._replace(in_place=True), scope):
                 words = _words_of(statement, scope.names)
@@ -399,7 +400,7 @@ def _configures(place: SettingPlace) -> bool:
 
 @lru_cache(maxsize=8192)
 def _may_assign(text: str) -> bool:
-    """Rule out most modules of a large project without parsing them."""
+    """Whether a module may assign a setting. This rules out most modules of a large project without parsing them."""
     imported = re.findall(r"\w+", " ".join(re.findall(r"import (\([^)]*|.*)", text)))
     return not set(_ASSIGNS.findall(text)).isdisjoint(imported) or bool(_RUNS_ON_IMPORT.search(text))
 

@@ -111,7 +111,8 @@ class _TextUsage:
                 self._harmless |= {node, owner}
 
     def _note_counters(self, function: Function) -> None:
-        """A function counts on the side, whereas `def escalate(): level += 1` is called for just that."""
+        """Note the variables that `function` only counts up on the side."""
+        # `def escalate(): level += 1` does not qualify, because it is called for just that.
         for node in ast.walk(function):
             match node:
                 case ast.AugAssign(target, ast.Add(), ast.Constant(1) | ast.Call(ast.Name("len"))):
@@ -121,7 +122,7 @@ class _TextUsage:
                         self._harmless.add(target)
 
     def _note_caches(self, function: Function) -> None:
-        """One function fills and reads a cache, and its caller chooses only the key."""
+        """Note the caches of `function`: it alone fills and reads them, and its caller chooses only the key."""
         nodes = list(ast.walk(function))
         parameters = {node.arg for node in nodes if isinstance(node, ast.arg)} - {"self"}
         returned = [node for node in nodes if isinstance(node, ast.Return)]

@@ -145,7 +145,7 @@ class CodeEffects:
             chains.extend(chain._replace(root=MODULE + old.module, path=old.path + chain.path) for chain in earlier)
 
     def _note_through_alias(self, node: ast.AST) -> None:
-        """A variable may stand for something else by now, as after `for each in (a, b): each.timeout = 5`."""
+        """Track aliases, and note the changes made through them, as in `for each in (a, b): each.timeout = 5`."""
         match node:
             case ast.For(ast.Name(name) as target, ast.Tuple(values) | ast.List(values)):
                 self._stands_for[name] = target, values

@@ -94,7 +94,7 @@ def effect_of(called: SettingPlace) -> SetterEffect | None:
 
 
 def _effect_of_switch(called: SettingPlace) -> SetterEffect | None:
-    """Under any name, a function such as `sandbox()` is a setter if all it does is to assign flags and texts."""
+    """The effect of a function such as `sandbox()`, under any name, if it only assigns flags and texts; else None."""
     function = attributes_of(sys.modules.get(called.module)).get(called.name) if len(called.path) == 1 else None
     if type(function) is not FunctionType or function.__code__.co_argcount:
         return None

@@ -47,7 +47,8 @@ def _text_of(arguments: dict[str, Any], name: str) -> str:
 
 
 def _needs_no_quotes(value: object) -> bool:
-    """The text "false" must not pass for the value, and blanks at the ends must show."""
+    """Whether `value` is text that is clear without quotes."""
+    # The text "false" must not pass for the value, and blanks at the ends must show.
     if not isinstance(value, str) or value.lower() in ("", "true", "false", "null"):
         return False
     return value == value.strip(" \t") and value[0] not in '"[{\n'

@@ -187,7 +187,7 @@ def _typed_fields(part: RatedPart, texts: Mapping[str, str]) -> FieldValues:
 
 
 def _typed(name: str, text: str, like: Any) -> Any:
-    """A field keeps its type: 450 for an amount, but "450" for an order's number. An empty one has no value."""
+    """Parse a field's text to the type of `like`: 450 for an amount, but "450" for an order's number; None if empty."""
     if not text or isinstance(like, str):
         return text or None
     try:

@@ -114,7 +114,7 @@ def _fields(case: Case, max_fields: int | None, *, exact: bool = False) -> dict[
 
 
 def _amount(action: RecordedStep) -> str:
-    """An amount is known by its name, since other numbers are mostly ids."""
+    """The amount among an action's arguments, or "". It is known by its name, since other numbers are mostly ids."""
     for name, value in action.arguments.items():
         if _AMOUNT_NAME.search(name) and _NUMBER.fullmatch(text := cell_text(value)):
             return text

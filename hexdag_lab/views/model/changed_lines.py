@@ -29,7 +29,8 @@ def changed_lines(diff: Sequence[str], file: str, most: int = MAX_LINES) -> Chan
 
 
 def _most_telling(lines: list[MarkedLine]) -> list[MarkedLine]:
-    """The new code says more than the old. A line that has only lost words, or was broken anew, says nothing."""
+    """The lines that best show a change."""
+    # The new code says more than the old. A line that has only lost words, or was broken anew, says nothing.
     telling = [line for line in lines if line.has_changed_words or not line.has_other_side] or lines
     added = [line for line in telling if line.is_added]
     return added or telling

@@ -199,7 +199,7 @@ def _cost(state: RunState, proposal: Proposal, effect: Effect) -> tuple[str, str
 
 
 def _undone(state: RunState, proposal: Proposal) -> str:
-    """Effects that going back to the present version would not undo."""
+    """Say whether a proposal can be undone, and which effects would remain after going back."""
     if proposal.raises is not None:
         return "no: spent budget cannot be recovered"
     if proposal.effect is None or not proposal.changes_graph:

@@ -128,7 +128,8 @@ class ItemTable:
         return "only-text" if item.changes else ""
 
     def _filters(self, counted: Sequence[ItemFigures]) -> dict[str, str]:
-        """The chosen one stays when an edit leaves it empty. A long map has counted only one page."""
+        """The labels of the filters to offer, with counts unless a long map has counted only one page."""
+        # The chosen filter stays when an edit leaves it empty.
         counts = Counter(map(self._action_filter, self._compared))
         counts["refused"] = sum(bool(own.refused) for own in counted)
         labels = {**ACTION_FILTERS, "refused": "Request refused"}
@@ -429,7 +430,7 @@ def _figure_texts(figures: ItemFigures) -> dict[str, str]:
 
 
 def _tools_text(counts: Counter[str]) -> str:
-    """Repeated ones come first, since a cell may be cut."""
+    """List the tools with their counts, the most frequent first, since a cell may be cut."""
     return ", ".join(name if count == 1 else f"{name} {TIMES}{count}" for name, count in counts.most_common())
 
 

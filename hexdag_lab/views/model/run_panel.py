@@ -252,7 +252,7 @@ def history(
 
 
 def _edited_line(state: RunState, number: int) -> str:
-    """All edits of a notebook have the same reason, so the first changed line tells them apart."""
+    """The first changed line of a notebook's edit. It tells edits apart, since all have the same reason."""
     version = state.versions[number - 1]
     proposal = state.proposals.get(version.proposal or "")
     if not version.from_cells or proposal is None or not proposal.changeset.changed:

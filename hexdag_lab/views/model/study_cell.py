@@ -73,7 +73,8 @@ def study_cell(search: Search) -> StudyCellData:
 
 
 def _is_over(study: Study, proposal: Proposal | None) -> bool:
-    """The card stays in the cell while a smaller proposal is measured, so that it can say if that fails."""
+    """Whether the cell shows the study as over."""
+    # The card stays in the cell while a smaller proposal is measured, so that it can say if that fails.
     state = study.state
     if state is None or proposal is None or proposal.terminal:
         return study.feed.state.resting
@@ -114,7 +115,8 @@ def findings_in_cell(search: Search) -> tuple[Finding, ...]:
 
 
 def _is_news(finding: Finding) -> bool:
-    """The cell goes on by itself after a restart, and the control is about to end."""
+    """Whether a finding is worth showing, unlike a pause or a control that has not run."""
+    # The cell goes on by itself after a restart, and the control is about to end.
     return finding.check != "pause" and (finding.check, finding.state) != ("control", "not_run")
 
 
@@ -137,7 +139,7 @@ def plan_data(plan: FilePlan) -> PlanData:
 
 
 def _fix_data(search: Search) -> CellFixData | None:
-    """An approved fix stays in the cell, for its Undo. Any other goes with its report."""
+    """The data of the cell's fix, or None. An approved fix stays, for its Undo; any other goes with its report."""
     if search.fix is None:
         return None
     run = search.fix.proposal.run_state

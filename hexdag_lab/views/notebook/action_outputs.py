@@ -71,7 +71,8 @@ class CellActions:
 
 
 def _compare(view: RunView, name: str) -> ChangedActions | None:
-    """A running map is left to its table, because a cell is drawn ten times a second."""
+    """How a map's actions have changed, or None."""
+    # A running map is left to its table, because a cell is drawn ten times a second.
     rec = view.state.nodes[name]
     has_results = rec.state in _ENDED or (rec.state is NodeState.SUSPENDED and rec.items.done)
     if not has_results or name in view.outdated:

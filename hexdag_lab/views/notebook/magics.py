@@ -173,7 +173,7 @@ class Magics:
 
 
 def _options(line: str, names: Mapping[str, Any]) -> dict[str, Any]:
-    """Keyword arguments as in a call, with the notebook's own names."""
+    """Parse a magic's line as the keyword arguments of a call, with the notebook's own names."""
     call = ast.parse(f"f({line})", mode="eval").body
     if not isinstance(call, ast.Call) or call.args or any(word.arg is None for word in call.keywords):
         raise SyntaxError('options are written as in a call: %%node retries=2, requires={"gpu"}')

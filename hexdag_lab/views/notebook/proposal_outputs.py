@@ -55,7 +55,8 @@ class _ProposalOutput:
         return [feed.state.proposals[id_] for feed, id_ in self._proposals]
 
     def _read_tests(self) -> list[object]:
-        """Only the start, the end and the ageing of a test are drawn. The live card has its progress."""
+        """The parts of each test's state that cause a redraw: its start, end and ageing."""
+        # The live card has its progress.
         tests = ((feed.state.version, test_of(feed.state, id_)) for feed, id_ in self._proposals)
         return [test and (version, test.number, test.is_running) for version, test in tests]
 
@@ -66,7 +67,7 @@ class _ProposalOutput:
                 self._may_be_lost = True
 
     def _after_cell(self, _: object) -> None:
-        """nbconvert drops what arrives between two cells, so the output is sent again from within one."""
+        """Send the output again from within a cell, because nbconvert drops what arrives between two."""
         with self._lock:
             if self._redraw() or self._may_be_lost:
                 self._handle.update(self._data, raw=True)

@@ -125,7 +125,7 @@ class StudyOutputs:
         return {"css_class": self._css_class, "html": self._picture[HTML], "text": self._picture[PLAIN]}
 
     def _after_cell(self, _: object) -> None:
-        """nbconvert drops what arrives between two cells, so the picture is sent again from within one."""
+        """Send the picture again from within a cell, because nbconvert drops what arrives between two."""
         with self._lock:
             was_sure, before = self._is_sure, self._picture
             self._update_picture()

@@ -123,7 +123,7 @@ def _words(old: str, new: str) -> str:
 
 
 def _table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """The cells are HTML. Without rows, it is empty."""
+    """Return an HTML table, or "" without rows. The cells are HTML already."""
     body = "".join(f"<tr><td>{'</td><td>'.join(row)}</td></tr>" for row in rows)
     head = "".join(f"<th>{_text(name)}</th>" for name in heads)
     return body and f"<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>"

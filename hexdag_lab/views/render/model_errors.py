@@ -134,5 +134,5 @@ def _svg(width: int, height: int, title: str, parts: list[str]) -> str:
 
 
 def _as_text(text: str) -> str:
-    """Jupyter would typeset what stands between two dollar signs, unless they are in separate elements."""
+    """Escape `text` for SVG. Each dollar sign gets its own element, or Jupyter would typeset what is between two."""
     return escape(safe_line(text)).replace("$", "<tspan>$</tspan>")

@@ -115,7 +115,8 @@ def _call_html(state: RunState, proposal: Proposal, css_class: str, read: Read) 
 
 
 def _group_html(group: CallGroup | None) -> str:
-    """It has no time of the last poll, which would be wrong in a saved notebook."""
+    """The HTML for a group's earlier and unread messages."""
+    # It has no time of the last poll, which would be wrong in a saved notebook.
     if group is None:
         return ""
     earlier = "".join(f"<div>Earlier: {escape(message_line(message))}</div>" for message in group["earlier"])

@@ -115,7 +115,7 @@ def report(
 
 
 def _without_call_text(event: AnyEvent) -> AnyEvent:
-    """A report is passed on, so it has no text of steps."""
+    """Return `event` without the text of its proposal's call, because a report is passed on."""
     return replace(event, proposal=event.proposal.without_call_text()) if isinstance(event, ProposalMade) else event
 
 

@@ -124,7 +124,7 @@ def _answer_rows(text: ReportText, width: int) -> list[Text]:
 
 
 def _about(text: ReportText, width: int) -> str:
-    """After an edit, the user knows what the file is about, so that gives way on a narrow screen."""
+    """The line on what the file is about. After an edit the user knows that, so it gives way on a narrow screen."""
     whole = " · ".join(filter(None, (text.about, text.direction)))
     if text.edit is None or cell_len(whole) <= width:
         return whole
@@ -198,7 +198,8 @@ def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
 
 
 def _fit(entries: list[_ReportEntry], room: int, width: int, full_command: str, *, is_first_whole: bool) -> list[Text]:
-    """The first may stay whole. Then each gets one row, and what is left goes to the details of the next ones."""
+    """Fit the entries into `room` rows, and add the command that shows all of them."""
+    # The first may stay whole. Then each gets one row, and what is left goes to the details of the next ones.
     room -= len(_rows(f"… and {len(entries)} more. For all of it: {full_command}", width))
     shown = entries[: max(1, room - len(entries[0].whole) + 1 if is_first_whole else room)]
     spare = room - len(shown)

@@ -54,7 +54,7 @@ def verdict_card_html(card: VerdictCardData) -> str:
 
 
 def _passes(passes: PassData) -> str:
-    """A notebook is passed on and committed, so it gets no text of a row."""
+    """The HTML that compares the passes. It has no text of a row, because a notebook is passed on and committed."""
     lines = [passes["cost"], passes["lead"]]
     if (rows := passes["rows"]) is not None:
         lines += [" ".join([f"{rows['count']}.", *rows["limits"]]), *rows["numbers"]]

@@ -93,7 +93,7 @@ class BoardSession:
             self._refresh()
 
     def _refresh(self) -> None:
-        """No event tells that the study's process has ended, so the store is asked now and then."""
+        """Ask the store whether the study's process has ended, which no event tells, and update the board."""
         state = self._sent
         if self._asked and (state is None or not state.ended or state.proposing):
             with suppress(HexdagError):  # `_look` reports it

@@ -44,7 +44,8 @@ def request_review(lab: Lab, proposal: str, name: str, *, by: str, in_notebook: 
 
 
 def _check_may_request(lab: Lab, run_id: str, name: str, by: str) -> None:
-    """An address votes in all runs of the lab, so nobody may get one for a member of somebody else's run."""
+    """Raise unless `by` may request a review link for `name`."""
+    # An address votes in all runs of the lab, so nobody may get one for a member of somebody else's run.
     owner = lab.open_run(run_id).feed.state.owner
     if by != owner:
         raise NotAllowed(f"{by} may not request a review of run {run_id}", rule="owner", fix=f"ask {owner}")

@@ -245,7 +245,7 @@ class RunScreen:
         return decision(state, add_row_texts(self.run, group[0]), now, self._viewer, with_texts=True)
 
     def _decided_card(self, state: RunState, proposal: Proposal, now: float) -> dict[str, Any]:
-        """It is made once."""
+        """Return the card of a decided proposal, cached until the proposal, its trial or its test changes."""
         about = proposal, state.trials.get(proposal.id), state.case_tests.of(proposal.id)
         if (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
             return made[1]

@@ -155,7 +155,7 @@ class StudyCellSession:
         self._stop_observing_fix = (lambda: None) if fix is None else run_holding(fix).feed.observe(self._look_soon)
 
     def _under_review(self, data: StudyCellData) -> tuple[str, Run | None]:
-        """The cell has one card: that of the study's proposal, or before there is a study, that of the fix."""
+        """The id and run of the cell's one card: the study's proposal or, before there is a study, the fix."""
         if data["proposal"] and self._study is not None:
             return data["proposal"], self._study.run
         if data["fix"] is not None and data["fix"]["is_of_report"] and self._fix is not None:
@@ -177,7 +177,8 @@ class StudyCellSession:
             self._show_history(data)
 
     def _show_history(self, data: StudyCellData) -> None:
-        """It is read again only after what can add a version, since a study changes many times a second."""
+        """Show or refresh the file's history."""
+        # It is read again only after what can add a version, since a study changes many times a second.
         moment = (self._search.report, data["study"], data["are_files_written"], data["fix"], self._writes)
         if moment == self._history_moment:
             return
@@ -281,7 +282,7 @@ class StudyCellSession:
         self._look_soon()
 
     def _execution_count(self) -> int | None:
-        """It grows with each cell that the user runs. None for another file, which runs without this kernel."""
+        """The kernel's count of executed cells. None for another file, which runs without this kernel."""
         shell = current_shell()
         if shell is None or not self._search.is_here:
             return None

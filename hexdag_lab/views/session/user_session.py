@@ -397,7 +397,7 @@ def _set_result(user: UserSession, run: Run, m: messages.DoSet) -> str:
 
 
 def _change(user: UserSession, run: Run, m: messages.DoChange) -> str:
-    """New parameters for a node, which runs again with them."""
+    """Give a node the edited parameters, so that it runs again with them."""
     node, given = str(m["node"]), {str(key): str(text) for key, text in m["params"].items()}
     spec = run.view.dag.nodes[node]
     new = {key: literal(text, f"{node}: {key}") for key, text in given.items() if text != repr(spec.params.get(key))}

@@ -182,7 +182,8 @@ class Workbench:
         self._to_page(message)
 
     def _hello(self, known: object = None) -> None:
-        """`known`: the key of what `first` has returned to the page, which may be that of an expired session."""
+        """Answer a page's greeting with the present state."""
+        # `known`: the key of what `first` has returned to the page, which may be that of an expired session.
         self._greeted = True
         if known != self._key:
             self._reviews.restart()
