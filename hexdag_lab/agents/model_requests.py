@@ -440,7 +440,8 @@ class LimitedModel(WrapperModel):
         return self._endpoint.price or self._attempt.question.spending().models.price_of(self._endpoint.name)
 
     def _is_free(self, served: str = "") -> bool:
-        """The dollars that a name costs elsewhere must not eat a budget that may count GPU hours."""
+        """Whether calls to the user's own server count as free, because the budget has its own units."""
+        # The dollars that a name costs elsewhere must not eat a budget that may count GPU hours.
         spending = self._attempt.question.spending()
         if not spending.has_own_units or spending.budget is None or self._mind.cost is not None:
             return False

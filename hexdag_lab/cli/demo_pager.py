@@ -79,7 +79,8 @@ class DemoPager:
 
 
 def _paragraphs(lines: list[str]) -> list[list[str]]:
-    """An empty line or a cell's diff begins a paragraph. A single line, such as a heading, stays with what follows."""
+    """Group `lines` into paragraphs."""
+    # An empty line or a cell's diff begins a paragraph. A single line, such as a heading, stays with what follows.
     paragraphs: list[list[str]] = [[]]
     for line in lines:
         text = Text.from_ansi(line).plain

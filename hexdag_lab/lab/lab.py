@@ -351,7 +351,8 @@ class Lab:
         return self._watch_cells(Run(connection, id_))
 
     def _mention_waiting_twin(self, run_id: str) -> None:
-        """A cell that runs again replaces the picture of its first run, which then waits unseen."""
+        """Print a note if an earlier run with the same nodes and inputs still waits for a decision."""
+        # A cell that runs again replaces the picture of its first run, which then waits unseen.
         new = self._connection.feed(run_id).state
         with suppress(HexdagError):  # an old run that is damaged must not fail the new one
             waiting = [row.id for row in self.runs() if row.open and row.status in GOING_ON and row.id != run_id]

@@ -632,7 +632,7 @@ class ProposalHandle(ProposalView):
 
 
 def _refuse_in_node(proposal: str) -> None:
-    """A node that gets hold of the lab could sign in the name of any of its members."""
+    """Refuse a vote from inside a node, which could use the lab to sign in the name of any of its members."""
     try:
         node = node_context().node
     except HexdagError:

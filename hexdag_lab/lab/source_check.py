@@ -80,7 +80,8 @@ def has_module_text(file: Path, module: str, text: str) -> bool:
 
 
 def _fixed_sources(plan: FilePlan) -> Files:
-    """A pull changes the hash of a changeable module, so those are compared by their text."""
+    """The first run's source files without the changeable modules."""
+    # A pull changes the hash of a changeable module, so those are compared by their text.
     sources = plan.first_run.sources or NO_FILES
     changeable = {module_path(Path(plan.path), module) for module in plan.files}
     stamps = (stamp for stamp in sources.stamps if Path(sources.folder, stamp.path).resolve() not in changeable)

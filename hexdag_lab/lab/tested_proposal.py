@@ -187,7 +187,7 @@ class ProposalTest:
 
 
 def _nobody(state: RunState) -> str:
-    """A test never waits for a person."""
+    """Return "" as the reason to wait for a person, because a test never does."""
     return ""
 
 

@@ -94,7 +94,7 @@ def _steps_to_rewind(view: RunView, plan: TrialPlan) -> list[RecordedStep]:
 
 
 def _is_repeated(step: RecordedStep) -> bool:
-    """A model call that has failed is left out, so that the answer to its retry comes first."""
+    """Whether a recorded step is replayed. A failed model call is not, so that the answer to its retry comes first."""
     has_failed = step.kind == "model" and step.state != "done"
     return step.recorded and not step.depth and not has_failed
 

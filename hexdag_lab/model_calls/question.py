@@ -74,7 +74,7 @@ def ask_model(route: ModelRoute, keys: Mapping[str, str], question: str, max_tok
 
 
 def _refusal_in(response: ResponseReader) -> str:
-    """The whole body, because not every server has a field "error"."""
+    """The whole body of a rejection, because not every server has a field "error"; empty for other responses."""
     return response.content.decode(errors="replace") if response.status in REJECTED else ""
 
 

@@ -107,7 +107,7 @@ def may_be_billed(end: CallEnd) -> bool:
 
 
 def _most_usage(request: ModelRequest, answer: ModelAnswer, *, is_lost: bool) -> TokenUsage:
-    """An answer that the server itself has ended has no more tokens than bytes."""
+    """The most tokens that a call can have used. An answer that the server has ended has no more tokens than bytes."""
     most = request.most_usage()
     written = _written_bytes(answer)
     if is_lost or not (written or answer.error):

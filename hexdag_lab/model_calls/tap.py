@@ -46,7 +46,7 @@ def watch() -> None:
 
 
 def _try_hook(hook: Hook, module: ModuleType, what: str = "calls of models") -> None:
-    """The hooks use private names. A release that lacks one must still be importable."""
+    """Apply a hook, and only log a failure. Hooks use private names, and a release without one must still import."""
     try:
         hook(module)
     except Exception as error:

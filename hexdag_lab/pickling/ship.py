@@ -480,7 +480,8 @@ class _Loaded:
             )
 
     def _run_unlocked(self, supervise: Supervise, setup: Callable[[], None]) -> None:
-        """A `setup=` that hangs must not keep other nodes from loading their code."""
+        """Run `setup` with the lock released, so that one that hangs does not keep other nodes from loading
+        their code."""
         self._lock.release()
         try:
             supervise(setup)

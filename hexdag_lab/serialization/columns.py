@@ -63,7 +63,7 @@ def _is_transposed(array: Any) -> bool:
 
 
 def _objects(array: Any) -> Reduced | None:
-    """A column of texts or dates becomes its own pickle. Other objects may be shared with the rest of the value."""
+    """Reduce a column of texts or dates to its own pickle; None for other objects, which may be shared."""
     np = sys.modules["numpy"]
     is_block = array.ndim == 2 and array.flags.c_contiguous and array[0].nbytes > LARGE  # of a frame
     if not (is_block or array.ndim == 1) or not set(map(type, array.flat)) <= _SCALARS:

@@ -109,7 +109,7 @@ def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
 
 
 def _name_studies(lab: Lab, run: str) -> None:
-    """The calls of experiments count in their run's budget, but are listed with their study."""
+    """Print what each study of the run has spent. That counts in the run's budget, but is listed with the study."""
     if is_study(run):
         return
     ledger = lab.open_run(run).state.ledger

@@ -138,7 +138,7 @@ def _widgets() -> CheckResult:
 
 
 def _side_bar() -> CheckResult:
-    """A lab works without it, so its lack is not a problem."""
+    """Report whether JupyterLab has the side bar. A lab works without it, so its lack is not a problem."""
     if _has_extension("hexdag-lab") and _has_server_extension():
         return CheckResult("side bar", "JupyterLab has it")
     command = f"{sys.executable} -m pip install ./extensions/jupyterlab"
@@ -146,7 +146,7 @@ def _side_bar() -> CheckResult:
 
 
 def _has_server_extension() -> bool:
-    """The package itself installs only the part of the JupyterLab extension that runs in the browser."""
+    """Whether the JupyterLab extension's server part is installed. The package itself brings only the browser's."""
     from jupyter_core.paths import jupyter_config_path
 
     setting = "jupyter_server_config.d/hexdag_jupyterlab.json"

@@ -237,7 +237,7 @@ def _token_file(connection: Connection, agent: str) -> Path:
 
 
 def _password_file(keys: Path, store: str, agent: str) -> Path:
-    """One file for each store and agent, because all labs on servers share the folder."""
+    """The path of the password file for one store and agent, since all labs on servers share the folder."""
     return keys / f"{sha256(f'{agent} {store}'.encode()).hexdigest()[:16]}.store"
 
 

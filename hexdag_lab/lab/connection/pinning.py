@@ -70,7 +70,7 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
 
 
 def _warn_of_lost(connection: Connection, run: str, first: Surroundings, now: Surroundings, code: bytes) -> None:
-    """A new setting that cannot travel makes no new version, so no worker would ever warn of it."""
+    """Warn of new settings that cannot be sent to workers. They make no new version, so no worker would warn."""
     known = {setting.place for setting in first.assigned if setting.is_lost}
     lost = [setting.place for setting in now.assigned if setting.is_lost and setting.by_program]
     new = [place for place in lost if place not in known and place.package.encode() in code]

@@ -72,7 +72,7 @@ def _shown(name: str, value: object) -> str:
 
 
 def _leave_to_parent() -> None:
-    """A fork, as by `multiprocessing`, lacks the threads of the open labs, so it can neither use nor close them."""
+    """In a forked child, set the parent's open labs aside. It lacks their threads, so it cannot use or close them."""
     _PARENTS.extend(_LIVE.values())
     _LIVE.clear()
 

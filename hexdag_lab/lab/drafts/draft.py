@@ -448,7 +448,7 @@ class SharedDraft:
 
 
 def _given(value: T, kind: Any, what: str) -> T:
-    """The value, which is of that kind. Raises `TypeError`."""
+    """Return `value` if it is an instance of `kind`; otherwise raise `TypeError`."""
     if not isinstance(value, kind):
         raise TypeError(f"expected {what}, not {value!r}")
     return value

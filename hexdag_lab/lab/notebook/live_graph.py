@@ -414,7 +414,8 @@ class LiveGraph(FollowingRun):
             self.on_sync()
 
     def _sync_dry_run(self) -> GraphSync:
-        """A node that finishes while an edit is on its way is only marked as stale. A dry run need not ask about it."""
+        """Sync a dry run's graph, and again for nodes that have finished stale in the meantime."""
+        # A node that finishes while an edit is on its way is only marked as stale. A dry run need not ask about it.
         unfinished = {name for name, rec in self.feed.state.nodes.items() if not rec.passed}
         while True:
             sync = self._synced()

@@ -94,7 +94,7 @@ def _increase_for_queue(state: RunState) -> list[str] | None:
 
 
 def _with_raises(state: RunState, budget: Budget) -> Budget:
-    """The cell that has started a run still has its first budget."""
+    """Return `budget` plus the approved raises, since the cell that started the run still has its first budget."""
     for proposal in state.proposals.values():
         if proposal.raises is not None and proposal.state is ProposalState.APPLIED:
             increase = proposal.raises

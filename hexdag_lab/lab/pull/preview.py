@@ -69,7 +69,7 @@ def file_stamp(state: RunState) -> Hashable:
 
 
 def _is_for_file(state: RunState, proposal: Proposal) -> bool:
-    """A change that comes from the cells is in them already."""
+    """Whether a proposal is a recent change of the graph that does not come from the cells, which have it already."""
     change = proposal.changeset
     return bool(change.nodes or change.edges) and not proposal.follows and state.version - proposal.base <= MOST_BEHIND
 

@@ -54,7 +54,8 @@ def replaced_strings(history: NodeHistory, agent: str) -> Iterator[tuple[str, se
 
 
 def _is_object(part: Definition) -> bool:
-    """An object that was stored by value would be written with all its defaults, in place of the user's own call."""
+    """Whether a definition is an object that was stored by value."""
+    # It would be written with all its defaults, in place of the user's own call.
     if part.kind == "constant":
         return any(isinstance(node, ast.Call) for node in ast.walk(parsed(part.text)))
     return part.kind == "data"

@@ -64,7 +64,8 @@ def merge_text(versions: Sequence[str], mine: str, *, is_excerpt: bool = False) 
 
 
 def _merge_both_ways(base: str, new: str, own: str, is_excerpt: bool) -> str:
-    """Where equal lines leave open which of them the change means, the two alignments differ. Neither is guessed."""
+    """Merge with lines aligned from above and from below, and raise `SameLine` if the two results differ."""
+    # Equal lines then leave open which of them the change means, and neither is guessed.
     sides = [logical_lines(text) for text in (base, new, own)]
     merges = [_TextMerge(*sides, align=align) for align in (equal_lines, equal_lines_from_below)]
     first, second = (merge.result(is_excerpt=is_excerpt) for merge in merges)
@@ -237,7 +238,8 @@ class _TextMerge:
         return m
 
     def _check_rivals(self, m: int, added: Sequence[LogicalLine]) -> None:
-        """A line that I have edited after a pull must not come a second time."""
+        """Raise `SameLine` if an added line resembles one of my own at `m`."""
+        # A line that I have edited after a pull must not come a second time.
         for indexes in (count(m), count(m - 1, -1)):
             for own in (self.mine[index] for index in takewhile(self.my_own.__contains__, indexes)):
                 if not (own.is_comment or is_import(own)) and any(resemblance(own, line) for line in added):

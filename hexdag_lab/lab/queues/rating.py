@@ -101,7 +101,8 @@ def _kind_of(connection: Connection, case: Case, name: str, wanted: Any) -> str:
 
 
 def _stages_of(case: Case) -> Iterator[NodeSpec]:
-    """Those of its version and of the newest, and the nodes of open proposals, which may bring the missing tool."""
+    """Yield the stages of the case's version and the newest, and the nodes of open proposals."""
+    # A proposal may bring the missing tool.
     state = case.run_state
     for number in {case.version or state.version, state.version}:
         yield from (state.versions[number - 1].dag.nodes[stage] for stage in graph_of(state, number).stages)
@@ -137,7 +138,7 @@ def _parameters_of(connection: Connection, case: Case, tool: str) -> list[inspec
 
 
 def _results_of(case: Case, stage: str) -> list[Any]:
-    """The newest cases count too, because the fault of this one may be that it lacks a field."""
+    """The stage's results for this case and the newest done ones, because this one may wrongly lack a field."""
     results = []
     for example in (case, *CaseList(case._run, case._reader).page(only="done").cases):
         with suppress(Exception):  # it has none, or this process lacks its class

@@ -51,7 +51,7 @@ class VersionPass:
         self.cost = cost_of(ledger, self.calls.values())
 
     def _first_made(self, name: str, rec: NodeRecord) -> NodeRecord:
-        """A result that a revert has brought back, or that was reused, has the calls of the attempt that made it."""
+        """The record of the attempt that first made this result, which has the calls of a reverted or reused one."""
         if rec.result is None or not (rec.calls.calls or rec.reuse.origin):
             return rec
         for version in self._view.state.versions[: self.number]:
@@ -171,7 +171,8 @@ class PairedPasses:
         return any(one == other and was != now for (one, other), (was, now) in zip(answers, marks, strict=True))
 
     def _unknown_batches(self, side: VersionPass) -> str:
-        """An answer that cannot be parsed spoils all rows of its call, so those are not independent."""
+        """Say that rows have shared calls without `groups=`; empty if they have not."""
+        # An answer that cannot be parsed spoils all rows of its call, so those are not independent.
         if side.score.groups is not None:
             return ""
         for name, calls in side.calls.items():

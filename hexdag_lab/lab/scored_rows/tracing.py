@@ -146,7 +146,8 @@ class TracedRows:
         return _Places(count, range(count)) if is_whole else None
 
     def _places_of_inputs(self) -> _Places | None:
-        """What the first maker takes comes first, because its answers are in that order."""
+        """Find the positions of the scored rows by their inputs; None if no column has those."""
+        # What the first maker takes comes first, because its answers are in that order.
         if not len(self.by_row.inputs):
             return None
         lengths = {len(column) for column in self._columns_in(self._made)}

@@ -118,7 +118,7 @@ def _checked_regions(
 
 
 def _with_call(look: str) -> str:
-    """A cell that ends by defining `look(X_train)`, as for the study of a graph, means its result."""
+    """Append a call of `look` to a cell that ends by defining it, as for the study of a graph, to get its result."""
     match _statements("the cell", look):
         case [*_, ast.FunctionDef(name="look", args=arguments)]:
             names = [argument.arg for argument in (*arguments.posonlyargs, *arguments.args)]

@@ -855,7 +855,8 @@ class Study:
         self._connection.read(self.id)
 
     def _reopen_short_search(self, by: Agent | str | None) -> None:
-        """A limit that the owner has not chosen does not stand in the way of the owner's own work."""
+        """Extend a short search for the owner, whose own work must not be blocked by a limit that they did not
+        choose."""
         state = self._started()
         seconds = seconds_to_add(study_of(state), time.time())
         is_applied = self._connection.feed(self._run).state.version > self.terms.version

@@ -152,7 +152,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
 
 
 def _with_routes_of_agents(connection: Connection, agents: Iterable[str], calls: StudyCalls) -> StudyCalls:
-    """A built-in agent asks its model through the broker, so that the study's limit covers that too."""
+    """Add the model routes of built-in agents. They ask through the broker, so that the study's limit covers them."""
     routes = {route.name: route for route in calls.routes}
     for agent in (connection.agents[name] for name in agents if name in connection.agents):
         if isinstance(agent.experiment, BuiltInExperiments) and (route := agent.experiment.route(calls.routes)):
@@ -165,7 +165,7 @@ def _with_findings(terms: StudyTerms, *findings: Finding) -> StudyTerms:
 
 
 def _unconfined(state: RunState, asked: StudyRequest, obstacle: str) -> StudyRequest:
-    """Where nothing can confine, a study goes on without a sandbox unless an agent could send code of its own."""
+    """Return the request without a sandbox, where none is possible. Refuse if an agent could send code of its own."""
     if authors := [name for name in asked.agents if _sends_foreign_code(state, name)]:
         text = f"experiments cannot be confined here, and {listed(authors)} may send any code: {_cause(obstacle)}"
         raise Refused(
@@ -259,7 +259,8 @@ def check_limits(experiments: int, seconds: float, timeout: float, repeats: int 
 
 
 def _without_parts(dag: Dag, may_change: tuple[str, ...]) -> tuple[str, ...]:
-    """A node's `outputs` change with it. One of them does not stand for the node, as the others may be the labels."""
+    """Return `may_change` without the `outputs` of nodes, and refuse an output whose node is not named."""
+    # A node's `outputs` change with it. One of them does not stand for the node, as the others may be the labels.
     parts = {name: whole for name in may_change if name in dag and (whole := part_of(dag.nodes[name]))}
     for name, whole in parts.items():
         if whole not in may_change:

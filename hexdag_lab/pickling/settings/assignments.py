@@ -367,7 +367,7 @@ def _peek(value: Any, place: SettingPlace) -> Any:
 
 
 def _only_assigns(method: Any) -> bool:
-    """A method that does other work too may just count its calls."""
+    """Whether `method` is a setter, by its name or because it only assigns. Others may just count their calls."""
     if type(method) is not FunctionType:
         return False
     body = effects.of_function(method.__code__)

@@ -203,7 +203,7 @@ def arguments_of(tool: dict[str, Any]) -> str:
 
 
 def _first_and_last(messages: list[ChatMessage]) -> list[ChatMessage]:
-    """A long conversation begins with its task, and ends with what this call answers."""
+    """Cut the middle out of a long conversation. It begins with its task, and ends with what this call answers."""
     omitted = len(messages) - MAX_MESSAGES
     if omitted <= 0:
         return messages

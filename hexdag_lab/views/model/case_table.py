@@ -127,7 +127,7 @@ def _action_text(action: RecordedStep) -> str:
 
 
 def _ranked_actions(case: Case) -> list[RecordedStep]:
-    """What may need a person comes first, and then what has an amount."""
+    """The case's actions, sorted: first those that may need a person, and then those with an amount."""
     return sorted(shown_actions(case), key=lambda action: (action.state == "done", not _amount(action)))
 
 

@@ -71,7 +71,8 @@ def _text_of_check(version: FileVersion, check: FileCheck, name: str) -> ReportT
 def _answer_of_plan(
     version: FileVersion, plan: FilePlan, history: FileHistory, present: FileCode | None
 ) -> CheckAnswer:
-    """The first study of a file records no check. One of an earlier release has not run today's checks."""
+    """Build a check's answer from a study's plan."""
+    # The first study of a file records no check. One of an earlier release has not run today's checks.
     score = MainScore(metric_name(plan.metric), plan.value, plan.best, plan.model_name, plan.label, plan.test_rows)
     findings = worst_first(finding for finding in plan.findings if not is_only_for_study(finding))
     answer = _answer(version, ReportText(plan.file, score, findings, (), (), 0), history, present)

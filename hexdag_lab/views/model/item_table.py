@@ -247,7 +247,7 @@ class ItemTable:
         return sum(result is not ABSENT and is_missing(cell) for result, cell in cells)
 
     def _field_columns(self, part: ItemSide, positions: Sequence[int]) -> Iterator[ItemColumn]:
-        """The first values of the map count too, so that columns stay in place from page to page."""
+        """Yield a column for each field. The map's first values count too, so that columns stay from page to page."""
         values = self._values[part]
         first = islice((value for value in values if value is not ABSENT), PAGE)
         are_numbers: dict[CellPath, bool] = {}

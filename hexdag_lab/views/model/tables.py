@@ -70,7 +70,7 @@ def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
 
 
 def _role(seat: Seat) -> TableCell:
-    """What it does, and below that what it is."""
+    """The table cell that says what a member does, and below that whether it is a person, a model or a program."""
     if seat.role is Role.OBSERVER:
         does = ["watches"]
     else:

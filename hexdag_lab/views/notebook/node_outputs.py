@@ -214,7 +214,7 @@ def _bundle(item: OutputItem) -> Bundle:
 
 
 def _pre(text: str, style: str = "") -> str:
-    """The classes give it the font of Jupyter's own text, and keep MathJax from reading `$`."""
+    """Return `text` as preformatted HTML. The classes give it Jupyter's font, and keep MathJax from reading `$`."""
     inner = f'<pre style="margin:0;background:none;color:inherit">{escape(text)}</pre>'
     return f'<div class="jp-RenderedText tex2jax_ignore mathjax_ignore" style="padding:0;{style}">{inner}</div>'
 

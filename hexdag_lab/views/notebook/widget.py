@@ -65,7 +65,8 @@ class BenchWidget(anywidget.AnyWidget):
         self._hand_over(message)
 
     def _greet_for_page(self) -> None:
-        """The page's hello waits behind the running cell. We repeat ours, since we cannot tell when it is drawn."""
+        """Send the page's greeting in its place, several times, until the page's own arrives."""
+        # The page's hello waits behind the running cell. We repeat ours, since we cannot tell when it is drawn.
         for pause in GREETING_PAUSES:
             if self._is_greeted.wait(pause):
                 return

@@ -51,7 +51,7 @@ def _cell(row: ItemTableRow, column: str) -> str:
 
 
 def _least_needed(columns: list[ItemColumn], kept: set[str]) -> list[str]:
-    """The last fields go first."""
+    """The ids of the columns that may be dropped, the last fields first."""
     ranked = []
     for part in ("item", "result"):
         ids = [column["id"] for column in columns if column["part"] == part]

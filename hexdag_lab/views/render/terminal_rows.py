@@ -71,7 +71,7 @@ def _table(changes: RowChanges, most: int, width: int) -> list[Text]:
 
 
 def _fitting_answers(changes: RowChanges, most: int, room: int) -> list[str]:
-    """The label and both answers share a line, so a long one must not push the others out."""
+    """Each row's label and answers, cut to fit on one line, so that a long one does not push the others out."""
     third = (room - _AROUND_ANSWERS) // 3
     lengths = (room, third, third // 2)  # the last is for characters that take two columns
     forms = zip(*(rows_in_view(changes, most, max(MIN_TEXT_LENGTH, length)) for length in lengths), strict=True)

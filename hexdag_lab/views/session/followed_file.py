@@ -158,7 +158,8 @@ class FollowedFile:
         return code_diff(old, new, (f"v{base}", f"v{number}"), self._read_file())
 
     def _why_not_restore(self) -> str:
-        """A restore writes the user's files without a vote, so no role of a run is enough for it."""
+        """Why the viewer may not restore a version; empty if they may."""
+        # A restore writes the user's files without a vote, so no role of a run is enough for it.
         if not self._viewer:
             return NOT_SIGNED_IN.format("restore a version")
         if self._viewer == self.history.owner:

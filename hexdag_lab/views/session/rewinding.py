@@ -34,7 +34,7 @@ def rewind(run: Run, message: DoRewind, *, by: str, via: str) -> str:
 
 
 def _typed_like(recorded: Any, text: str) -> Any:
-    """A result that was text stays text, even if it looks like JSON."""
+    """Parse `text` as a value, unless the recorded result was text: then it stays text, even if it looks like JSON."""
     if isinstance(recorded, str):
         return text
     for parse in (json.loads, ast.literal_eval):
