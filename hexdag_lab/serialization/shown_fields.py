@@ -34,7 +34,7 @@ MAX_LEVELS = 12  #: a value may contain itself
 _LIMITS = ((MAX_WHOLE, 5_000), (8_000, 500), (1_000, 200), (100, 50))
 _DECIMAL = "!decimal"  # a table sorts it as a number, and shows all its digits
 _LISTS = list | tuple | set | frozenset
-_WRITTEN_AS_TEXT = date | time | timedelta | UUID | PurePath | Number
+WRITTEN_AS_TEXT = date | time | timedelta | UUID | PurePath | Number
 
 
 class ShownFields(NamedTuple):
@@ -62,7 +62,7 @@ def with_fields(ref: ValueRef, value: Any) -> ValueRef:
     if ref.codec != "pickle":
         return ref
     with suppress(Exception):  # reading a value runs the code of any class
-        if fields_of(value) is None and not isinstance(value, _LISTS | _WRITTEN_AS_TEXT | Enum):
+        if fields_of(value) is None and not isinstance(value, _LISTS | WRITTEN_AS_TEXT | Enum):
             return ref
         for max_text, max_parts in _LIMITS[1:] if ref.size > MAX_WHOLE else _LIMITS:
             packed = _FieldWriter(max_text, max_parts).pack(value)
@@ -120,7 +120,7 @@ class _FieldWriter:
             parts = [self._data(part, level + 1) for part in islice(value, self._take(len(value)))]
             return parts if len(parts) == len(value) else [*parts, "…"]
         # pydantic's own types are addresses, and secrets whose text is a mask.
-        if isinstance(value, _WRITTEN_AS_TEXT) or type(value).__module__.startswith(("pydantic.", "pydantic_core.")):
+        if isinstance(value, WRITTEN_AS_TEXT) or type(value).__module__.startswith(("pydantic.", "pydantic_core.")):
             return self._text(str(value))
         self._is_whole = False
         if hasattr(value, "shape"):  # the text of a table takes milliseconds

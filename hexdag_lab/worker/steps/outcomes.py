@@ -13,7 +13,7 @@ from hexdag_lab.core.runs.steps import StepOutcome
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.model_calls.exchange import is_unreachable
 from hexdag_lab.serialization import values
-from hexdag_lab.serialization.shown_fields import with_fields
+from hexdag_lab.serialization.shown_fields import WRITTEN_AS_TEXT, with_fields
 from hexdag_lab.serialization.value_text import value_text
 from hexdag_lab.worker.error_secrets import secrets_near
 from hexdag_lab.worker.failures import failure_of
@@ -107,7 +107,8 @@ def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Valu
         line = ToolError.__name__ if store is None else error_line(ToolError(flagged))
         return StepOutcome("raised", value, line, seconds)
     if ending.error is None:
-        value = None if value is None else with_fields(value, ending.value)
+        if value is not None and not isinstance(ending.value, WRITTEN_AS_TEXT):  # its preview says all, and its type
+            value = with_fields(value, ending.value)
         return StepOutcome("done", value, why_not, seconds, _preview(ending.value, value))
     line = type(ending.error).__name__ if store is None else error_line(ending.error)
     return StepOutcome("raised", value, line, seconds)
