@@ -34,6 +34,7 @@ from hexdag_lab.worker.steps.scope import StepScope
 from .outcomes import LISTENING, ItemOutcome, MapItem
 from .shared_objects import SharedObjects
 from .threads import Threads
+from .whole_dicts import advice_on_whole_dicts
 
 WaitClock = Callable[[], float]
 """Returns the seconds for which an item has waited for people or money."""
@@ -134,7 +135,7 @@ class ItemCaller:
         arguments = self._arguments(item)
         self._ctx.of_item(item.key, arguments, failures, scope)
         with scope.entered(), self._shared.running(item.value):
-            outcome, has_timed_out = await self._call_item(partial(call, arguments), on_loop, scope.waited)
+            outcome, has_timed_out = await self._call_item(item, call, arguments, on_loop, scope.waited)
             if has_timed_out:
                 warn_of_questions(scope, has_timed_out=True)
         if needs_unpaced_pass(scope, has_timed_out=has_timed_out):
@@ -175,17 +176,27 @@ class ItemCaller:
             return StepScope(node.attempt, calls, item_content=None)
         return StepScope(node.attempt, calls, item_content=content, is_keyed=is_keyed)
 
-    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> tuple[ItemOutcome, bool]:
+    async def _call_item(
+        self,
+        item: MapItem,
+        call: Callable[[dict[str, Any]], Any],
+        arguments: dict[str, Any],
+        on_loop: bool,
+        waited: WaitClock,
+    ) -> tuple[ItemOutcome, bool]:
         """Calls the function for one item. Returns its outcome, and whether its own code has timed out."""
         accesses = Accesses(own_process=False)
         try:
             with accesses:
-                value = await self._result(call, on_loop, waited)
+                value = await self._result(partial(call, arguments), on_loop, waited)
             value = validated_output(self._loaded, self._task, value)
         except BaseException as error:  # the user's code may raise anything
             if _is_cancelled():
                 raise
-            return ItemOutcome("failed", failure=failure_of(error)), is_own_timeout(error)
+            failure = failure_of(error)
+            if advice := advice_on_whole_dicts(error, self._loaded.fn, arguments, item, is_map=bool(self._each.source)):
+                failure = replace(failure, message=f"{failure.message}; {advice}")
+            return ItemOutcome("failed", failure=failure), is_own_timeout(error)
         finally:
             self._accesses.add(accesses)
         return ItemOutcome("done", value, files=accesses.files_read()), False
