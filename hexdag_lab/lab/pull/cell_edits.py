@@ -16,9 +16,11 @@ from hexdag_lab.core.machine.state import RunState
 from .cells import SourceCell
 from .changed_cells import read_document
 from .history import histories
+from .membership import enlist_in_executed
 from .merge import merge
 from .project import Project
 from .study_cells import without_study_cells
+from .workspace import Workspace
 
 
 class CellEdits(NamedTuple):
@@ -28,18 +30,22 @@ class CellEdits(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def cell_edits(state: RunState, nodes: Collection[str], project: Project, earlier: FunctionText) -> CellEdits:
-    """Merge some nodes into the cells that a kernel has run."""
+def cell_edits(
+    state: RunState, nodes: Collection[str], project: Project, earlier: FunctionText, *, unlisted: Collection[str] = ()
+) -> CellEdits:
+    """Merge some nodes into the cells that a kernel has run. The `unlisted` ones are also added to `Dag.of(…)`."""
     known = histories(state, notebook=True, earlier=earlier)
     project = without_study_cells(project, known)
     try:
         merged = merge(project, known, only=[name for name in nodes if name in known])
     except Refused as refused:
         return CellEdits(notes=(refused.message,))
-    now = {cell.index: cell.text for cell in merged.project.cells}
+    space = Workspace(merged.project, known)
+    notes = [enlist_in_executed(space, name) for name in unlisted if name not in merged.left_out]
+    now = {cell.index: cell.text for cell in space.project.cells}
     texts = ((cell.text, now.get(cell.index, "")) for cell in project.cells)
     changed = {old: new for old, new in texts if old != new}
-    return CellEdits(tuple(changed.items()), (*merged.left_out.values(), *merged.notes))
+    return CellEdits(tuple(changed.items()), (*merged.left_out.values(), *merged.notes, *notes))
 
 
 def executed_project(follower: FollowingRun) -> Project:

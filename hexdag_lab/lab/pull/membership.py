@@ -21,7 +21,7 @@ from .helpers import without_import
 from .history import NodeHistory
 from .project import MergeConflict, Unwritable, node_decorator, only
 from .settings import editable
-from .sites import NodeSite, whole_node
+from .sites import NodeSite, is_dag, whole_node
 from .workspace import Workspace
 
 
@@ -72,6 +72,22 @@ def enlist(space: Workspace, name: str) -> bool:
             raise MergeConflict(f"{name} is defined in {site.variable.where}, after the graph; move it up")
     space.project = space.project.replaced(graph, syntax.with_argument(graph.text, variable))
     return True
+
+
+def enlist_in_executed(space: Workspace, name: str) -> str:
+    """Add a node to the graph that a kernel has built last, and return a note for the user.
+
+    A live notebook needs no list of its nodes, but a queue gets only those that its cell names."""
+    site = space.sites.get(name)
+    calls = (cell.place(call) for cell in space.project.cells for call in cell.calls.get("of", ()) if is_dag(call))
+    graphs = [place for place in calls if space.nodes.keys() & set(global_names(place.text))]
+    if site is None or site.variable is None or not graphs:
+        return f"Add {name} to the graph that you give to the queue."
+    [variable, *_] = bound_by(site.variable.node)
+    if variable not in global_names(graphs[-1].text):
+        space.project = space.project.replaced(graphs[-1], syntax.with_argument(graphs[-1].text, variable))
+    # The order in which cells ran says little about where they stand.
+    return f"Keep the cell that defines {variable} above the one with the graph."
 
 
 def _imported(space: Workspace, graph: Position, file: str, name: str) -> str:

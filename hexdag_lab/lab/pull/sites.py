@@ -86,7 +86,7 @@ class NodeSites:
         """The `Dag.of(…)` that lists most of the run's nodes. An empty one, for a followed notebook, lists none."""
         if self.project.executed:
             return None
-        calls = [cell.place(call) for cell in self.project.cells for call in cell.calls.get("of", ()) if _is_dag(call)]
+        calls = [cell.place(call) for cell in self.project.cells for call in cell.calls.get("of", ()) if is_dag(call)]
 
         def size(place: Position) -> tuple[int, bool]:
             words = {getattr(node, "id", getattr(node, "attr", "")) for node in ast.walk(place.node)}
@@ -230,5 +230,5 @@ def whole_node(place: Position) -> Position:
             return place._replace(node=node)
 
 
-def _is_dag(call: ast.Call) -> bool:
+def is_dag(call: ast.Call) -> bool:
     return bool(call.args) and ast.unparse(call.func).split(".")[-2:] == ["Dag", "of"]

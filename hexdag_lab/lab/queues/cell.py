@@ -58,11 +58,12 @@ class CellStatus(NamedTuple):
 
 
 class CellsBehind(NamedTuple):
-    """The nodes for which a notebook is offered *Take this version*."""
+    """The nodes for which a notebook is offered *Take this version*. Its graph lacks the `unlisted` ones."""
 
     state: RunState
     nodes: tuple[str, ...]
     earlier: FunctionText
+    unlisted: tuple[str, ...] = ()
 
 
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
@@ -108,7 +109,9 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     behind = _nodes([*merge.behind, *merge.reverted])
     has_button = False
     if (conflicts or behind) and in_cell():
-        has_button = screens.show(CellsBehind(state, conflicts + behind, stored_functions(connection.shipping)), "cell")
+        unlisted = tuple(node for node in behind if node in state.dag and node not in cell.dag)
+        offer = CellsBehind(state, conflicts + behind, stored_functions(connection.shipping), unlisted)
+        has_button = screens.show(offer, "cell")
     if (merge.conflicts or merge.behind) and not has_button:
         lines.append(f"lab.queue({name!r}).pull(FILE) writes the queue's version into a file.")
     text = "\n".join([describe_version(state), *lines])
