@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import chain
 
 from hexdag_lab.core.base.canon import canonical, digest
 from hexdag_lab.core.base.safe_text import python_lines
@@ -92,6 +93,29 @@ def with_prompts(spec: NodeSpec, texts: NewTexts) -> NodeSpec:
     own = new_digest[: len(spec.code.own)] if source.call in changed else spec.code.own
     code = replace(spec.code, digest=new_digest, own=own, reached=reached, first=b"", has_new_prompt=True)
     return spec.but(fn=None, code=code, params=params, source=source._replace(definitions=definitions))
+
+
+def has_only_new_prompts(old: NodeSpec | None, new: NodeSpec) -> bool:
+    """Return whether `new` is `old` after `with_prompts`. The mark alone proves nothing, since later edits keep it."""
+    if old is None or not new.code.has_new_prompt or old.source is None or new.source is None:
+        return False
+    try:
+        return _without_strings(old) == _without_strings(new)
+    except (SyntaxError, ValueError):
+        return False
+
+
+def _without_strings(spec: NodeSpec) -> list[str]:
+    """Return the syntax trees of a node's code as text, with all its strings empty."""
+    assert spec.source is not None
+    texts = [runnable_text(part) for part in spec.source.definitions]
+    if is_text(spec):
+        texts.append(spec.params[SOURCE])
+    trees = [ast.parse(text) for text in texts]
+    for node in chain.from_iterable(map(ast.walk, trees)):
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            node.value = ""
+    return list(map(ast.dump, trees))
 
 
 def _with_texts(part: Definition, texts: NewTexts) -> Definition:

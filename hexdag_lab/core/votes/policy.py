@@ -94,6 +94,7 @@ class Electorate:
         touches: The nodes that it adds, removes, changes or rewires, sorted.
         earned: The learned weights of the seats, if the policy uses them.
         risky: Its nodes of high risk, unless a person proposed them. They need a person's vote under any policy.
+        new_prompts: Those of them in which only prompts change. That alters what voters read, and not who decides.
         wakes: Whether an agent would wake a resting run with it. This also needs a person's vote.
         measured: Whether it comes from a study. It then needs a person's vote, and has no deadline.
         authors: The people who have written a part of it in a study, and whose vote is therefore not that one.
@@ -129,6 +130,7 @@ class Electorate:
     owner_confirms: bool = False
     funds_queue: bool = False
     needs_yes: bool = False
+    new_prompts: tuple[str, ...] = ()
 
 
 Ballots = dict[str, Ballot]

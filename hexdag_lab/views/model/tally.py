@@ -62,6 +62,8 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
     effect, change, electorate = proposal.effect, proposal.changeset, proposal.electorate
     reviewed, terms = review(state, proposal), study_terms_in(state, proposal)
     added = set(change.added)
+    new_prompts = electorate.new_prompts if electorate else ()
+    risky = set(electorate.risky if electorate else ()).difference(new_prompts)
     high = {
         "cancels the run": isinstance(proposal.steers, End),
         "lets agents run code without a sandbox": terms is not None and terms.sandbox is None,
@@ -70,8 +72,8 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "has code or values that cannot be shown": reviewed.diff.unseen,
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
         "sets a result by hand": set_by_hand(change),
-        "runs code that an agent wrote": electorate and set(electorate.risky).intersection(reviewed.new_code),
-        "runs a high-risk operation": electorate and electorate.risky and not reviewed.new_code and change.added,
+        "runs code that an agent wrote": risky.intersection(reviewed.new_code),
+        "runs a high-risk operation": risky and not reviewed.new_code and change.added,
         "scores worse than the run": proposal.evidence is not None and not proposal.evidence.good,
         "discards work": _discards(state, proposal),
     }
@@ -79,7 +81,8 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "calls a tool": proposal.call is not None,
         "lets agents run code in a sandbox": terms is not None,
         "moves a node": proposal.steers is not None,
-        "runs new code": reviewed.new_code,
+        "runs new code": set(reviewed.new_code).difference(new_prompts),
+        "changes a prompt": new_prompts,
         "changes inputs": change.inputs,
         "removes existing nodes": change.removed,
         "changes existing nodes": change.changed or any(down not in added for _, down in change.edges),

@@ -6,6 +6,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.code_change import same_node
+from hexdag_lab.core.studies.node_prompts import has_only_new_prompts
+from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.notebook.reload_offers import offers
 from tests.queues.coaching.desks import DESKS, ask_for_fix, graph_in, rated_desk
 from tests.queues.walking import ME, PATIENCE, settle
@@ -162,3 +164,16 @@ def test_a_hidden_change_of_an_agent_is_no_edit_of_its_last_line(lab, file, deco
     (proposal,) = lab.queue("decorated", graph_in(file)).inbox()
     assert "\n+# changed: a value that agent holds or uses\n" in proposal.diff
     assert not removed_lines(proposal.diff)
+
+
+@pytest.mark.parametrize("name", [*DESKS, "parameter"])
+def test_a_new_prompt_is_not_called_code_and_still_needs_a_person(lab, file, name):
+    with rated_desk(lab, name, file) as desk:
+        proposal = ask_for_fix(desk)
+        card = decision(desk.state, desk.state.proposals[proposal.id], 0.0, ME)
+        assert (card["risk"], card["risk_why"], card["needs_you"]) == ("middle", "changes a prompt", True)
+        assert card["progress"].startswith("solve: an agent has changed a prompt")
+        old = desk.state.dag.nodes["solve"]
+        new = proposal.changeset.new_specs["solve"]
+        edited = [part._replace(text=f"{part.text}\nimport os") for part in new.source.definitions]
+        assert not has_only_new_prompts(old, new.but(source=new.source._replace(definitions=tuple(edited))))

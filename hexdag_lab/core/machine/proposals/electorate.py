@@ -11,6 +11,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import extended_terms
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.run import SETTLED
+from hexdag_lab.core.studies.node_prompts import has_only_new_prompts
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.people import needs_owner
 from hexdag_lab.core.votes.policy import Electorate, Verdict
@@ -49,12 +50,14 @@ def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
     additive = additive and not changeset.results and not changeset.inputs
     cost = effect.cost if effect is not None else Fraction(0)
+    risky = _risky(state, proposal)
     electorate = replace(
         plain_electorate(state, proposal),
         cost=cost,
         additive=additive,
         touches=changeset.touches,
-        risky=_risky(state, proposal),
+        risky=risky,
+        new_prompts=tuple(name for name in risky if _gets_only_prompts(state, proposal, name)),
         measured=proposal.evidence is not None,
         fixes_file=proposal.fix is not None,
     )
@@ -126,6 +129,13 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     if proposer is not None and proposer.plans:
         names |= _repeated_effects(state, proposal, risky)
     return tuple(sorted(names.union(proposal.changeset.repeats_actions)))
+
+
+def _gets_only_prompts(state: RunState, proposal: Proposal, name: str) -> bool:
+    change = proposal.changeset
+    if name not in change.new_specs or name in change.repeats_actions:
+        return False
+    return has_only_new_prompts(state.dag.nodes.get(name), change.new_specs[name])
 
 
 def _repeated_effects(state: RunState, proposal: Proposal, risky: dict[str, Listed]) -> set[str]:

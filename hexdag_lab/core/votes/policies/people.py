@@ -125,7 +125,8 @@ class PersonForRisk(WrappingPolicy):
         if electorate.needs_person:
             why = electorate.needs_person
         if electorate.risky:
-            why = f"{', '.join(electorate.risky)}: high risk"
+            what = "an agent has changed a prompt" if electorate.risky == electorate.new_prompts else "high risk"
+            why = f"{', '.join(electorate.risky)}: {what}"
         if electorate.measured:
             why = "it comes from a study"
         if electorate.fixes_file:
