@@ -10,7 +10,7 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from hexdag_lab.core.base.errors import HexdagError, Refused, RunFailed
+from hexdag_lab.core.base.errors import HexdagError, NotAllowed, Refused, RunFailed
 from hexdag_lab.core.base.safe_text import safe
 from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.runtime.process_ids import check_system
@@ -102,6 +102,9 @@ def _execute(options: argparse.Namespace) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except (HexdagError, ValueError, TimeoutError, OSError) as error:
+        is_by_login = "by" in options and options.by is None
+        if is_by_login and isinstance(error, NotAllowed) and error.rule in ("stranger", "person"):
+            error.add_note("That is your login name. If you are a member under another name, pass --by NAME.")
         _print_error(error)
         return 2
     except ModuleNotFoundError as error:

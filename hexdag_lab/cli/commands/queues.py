@@ -8,9 +8,10 @@ import shlex
 import sys
 import time
 import warnings
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from hexdag_lab.cli.case_files import check_spelling, read_cases
 from hexdag_lab.cli.parser import Commands, screen, watched
@@ -24,6 +25,7 @@ from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.queues.troubles import describe_held_groups
 from hexdag_lab.core.runs.ratings import FAILED, PASSED
 from hexdag_lab.lab import Lab, Queue
+from hexdag_lab.runtime.publish.call_messages import split_message
 from hexdag_lab.runtime.publish.cases import REVIEW_FILTERS, STATES, Case
 from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.run_view import case_view, step_reader
@@ -32,6 +34,12 @@ from hexdag_lab.views.model.group_thread import group_thread
 
 from .items import MAX_LINES, print_field
 
+if TYPE_CHECKING:
+    from rich.table import Column
+
+MAX_KEY = 36  #: characters in a line of the list
+MAX_GROUP = 16
+MIN_TEXT = 30  #: with less room beside a case, its text gets a line of its own
 EXPECT = """'{"refund": null}'"""
 QUEUE = "the name of a queue; `hexdag-lab runs` lists them"
 
@@ -180,18 +188,48 @@ def _print_list(queue: Queue, options: argparse.Namespace) -> None:
     if not page.cases:
         print("no case matches")
         return
-    key = Column("case", overflow="fold", max_width=36)  # never cut, since other commands need it
-    last = Column("value or error", no_wrap=True, ratio=1)
-    group = [Column("group", overflow="fold", max_width=16)] if queue_of(queue.state).terms.group else []
-    table = Table(key, *group, "state", "version", last, box=None, pad_edge=False, expand=True)
-    for case in page.cases:
-        cells = [case.key, _state(case), f"v{case.version}" if case.version else "", case.error or case.value_text]
-        if group:
-            cells.insert(1, shown_text(case.group or ""))
-        table.add_row(*(Text(safe_line(cell)) for cell in cells))
-    screen().print(table)
+    console = screen()
+    group = queue_of(queue.state).terms.group
+    columns = [Column("case", overflow="fold", max_width=MAX_KEY)]  # never cut, since other commands need it
+    if group:
+        columns.append(Column("group", overflow="fold", max_width=MAX_GROUP))
+    columns += [Column("state"), Column("version")]
+    rows = [_cells(case, has_group=bool(group)) for case in page.cases]
+    widths = [_width(column, cells) for column, cells in zip(columns, zip(*rows, strict=True), strict=True)]
+    room = console.width - sum(widths)
+    if room < MIN_TEXT:
+        for case, cells in zip(page.cases, rows, strict=True):
+            console.print(Text("  ".join(filter(None, cells))), soft_wrap=True)
+            console.print(Text(f"  {_gist(case, group, console.width - 2)}", "dim"), no_wrap=True, overflow="ellipsis")
+    else:
+        table = Table(*columns, Column("value or error", no_wrap=True, ratio=1), box=None, pad_edge=False, expand=True)
+        for case, cells in zip(page.cases, rows, strict=True):
+            table.add_row(*map(Text, cells), Text(_gist(case, group, room)))
+        console.print(table)
     if len(page.cases) < page.total:
         print(f"the newest {len(page.cases)} of {page.total:,}; --all lists all, and --show KEY shows one in full")
+
+
+def _cells(case: Case, *, has_group: bool) -> list[str]:
+    cells = [case.key, _state(case), f"v{case.version}" if case.version else ""]
+    if has_group:
+        cells.insert(1, shown_text(case.group or ""))
+    return list(map(safe_line, cells))
+
+
+def _width(column: Column, cells: Sequence[str]) -> int:
+    """Return the characters that a column takes, with the gap after it."""
+    longest = max(map(len, [str(column.header), *cells]))
+    return min(longest, column.max_width or longest) + 2
+
+
+def _gist(case: Case, group: str, room: int) -> str:
+    """Return its error or its value. A record that does not fit begins with its text, since ids say little."""
+    text = case.error or case.value_text
+    if len(text) > room and not case.error:
+        with suppress(ValueError):  # the value is a text itself
+            text = str(split_message(json.loads(text), group))
+    return safe_line(text)
 
 
 def _print_thread(queue: Queue, group: str) -> None:

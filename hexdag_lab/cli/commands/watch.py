@@ -18,7 +18,7 @@ from typing import Any
 from hexdag_lab.cli.parser import Commands, describe_other_labs, screen, version, watched
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.base.wording import counted, listed
 from hexdag_lab.core.machine.explain.dry_runs import marked
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
@@ -62,6 +62,7 @@ def add(commands: Commands) -> None:
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
     inbox.add_argument("--full", action="store_true", help="show long reasons in full, and all calls of tools")
     inbox.add_argument("--expired", action="store_true", help="also show expired proposals that can be renewed")
+    inbox.add_argument("--by", default=None, help="the person whose inbox it is; default: your login name")
     inbox.add_argument("--json", action="store_true", help="print the open ones as JSON")
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
@@ -197,7 +198,7 @@ def _inbox(options: argparse.Namespace) -> None:
     from hexdag_lab.views.render import terminal, terminal_calls
     from hexdag_lab.views.session.card_trials import trial_lines
     from hexdag_lab.views.session.expired import Renewals
-    from hexdag_lab.views.session.inbox import inbox_groups
+    from hexdag_lab.views.session.inbox import OwnDecisions, inbox_groups
 
     console = screen()
     with watched(options.store) as lab:
@@ -205,6 +206,9 @@ def _inbox(options: argparse.Namespace) -> None:
             print(json.dumps(_inbox_as_data(lab), indent=1))
             return
         found = lab.inbox()
+        viewer = options.by or lab.owner.id
+        own = OwnDecisions(viewer).among(found)
+        found.sort(key=lambda handle: handle.id not in own)
         groups = inbox_groups(found)
         shown_questions = set[str]()
         for proposal in found:
@@ -214,33 +218,43 @@ def _inbox(options: argparse.Namespace) -> None:
                     width = min(console.width, terminal.WIDEST_CARD)
                     read = reader_of(lab.proposal(proposal.id))
                     console.print(
-                        terminal_calls.calls_card(state, calls, width, lab.owner.id, is_full=options.full, read=read)
+                        terminal_calls.calls_card(state, calls, width, viewer, is_full=options.full, read=read)
                     )
                     console.print(terminal_calls.vote_commands(state, calls), style="dim", soft_wrap=True)
                 continue
             if proposal.kind == "question":
                 if proposal.id not in shown_questions:
-                    shown_questions |= _print_question(
-                        proposal.run_state, proposal.id, lab.owner.id, is_full=options.full
-                    )
+                    shown_questions |= _print_question(proposal.run_state, proposal.id, viewer, is_full=options.full)
                 continue
             run = lab.open_run(run_of(proposal.id))
             state = run.view.state
-            terminal.print_card(console, state, add_row_texts(run, state.proposals[proposal.id]), lab.owner.id)
-            for line in trial_lines(run.view, proposal.id, lab.owner.id):
+            terminal.print_card(console, state, add_row_texts(run, state.proposals[proposal.id]), viewer)
+            for line in trial_lines(run.view, proposal.id, viewer):
                 console.print(line, soft_wrap=True)
-            if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id, mark="│ "):
+            if words := card_model.whole(state, state.proposals[proposal.id], viewer, mark="│ "):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)
             console.print(f"hexdag-lab vote {proposal.id} approve|reject|abstain|request_changes", style="dim")
-        if not found:
-            console.print("no open proposals or questions")
+        console.print(_describe_inbox(len(own), len(found) - len(own), viewer, has_by=bool(options.by)), soft_wrap=True)
         renewals = Renewals().of_lab(lab, lab.runs())
         for state, new in renewals if options.expired else ():
-            terminal.print_card(console, state, replace(new, id=new.renews, state=ProposalState.EXPIRED), lab.owner.id)
+            terminal.print_card(console, state, replace(new, id=new.renews, state=ProposalState.EXPIRED), viewer)
             console.print(f"hexdag-lab vote {new.renews} approve|reject --renew", style="dim")
         if renewals and not options.expired:
             console.print(f"{len(renewals)} expired, and can be renewed: hexdag-lab inbox --expired", style="dim")
+
+
+def _describe_inbox(own: int, others: int, viewer: str, *, has_by: bool) -> str:
+    if not own and not others:
+        return "no open proposals or questions"
+    text = f"{counted(own, 'decision')} {'waits' if own == 1 else 'wait'} for {viewer}"
+    if others:
+        text += f", and {others:,} for others"
+    if has_by and own:
+        text += f"; add --by {shlex.quote(viewer)} to these commands"
+    elif not has_by and not own:
+        text += "; --by NAME shows the inbox of another person"
+    return safe_line(text)
 
 
 def _print_question(state: RunState, id_: str, viewer: str, *, is_full: bool) -> set[str]:

@@ -149,3 +149,8 @@ def weight_of(trust: Any) -> Fraction:
     if isinstance(trust, bool) or not isinstance(trust, int | float | Fraction) or not isfinite(trust) or trust < 0:
         raise ValueError(f"trust must be a finite number, 0 or more, not {trust!r}")
     return Fraction(trust).limit_denominator(10**6)
+
+
+def how_to_join(owner: str, name: str) -> str:
+    """Return the fix for somebody who is no member."""
+    return f"{owner} can add a person with lab.add_agent(hx.HumanAgent({name!r}))"

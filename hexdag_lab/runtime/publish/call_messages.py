@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.wording import counted, shortened, size
 from hexdag_lab.core.machine.explain.alert import Alert
@@ -69,7 +69,12 @@ def message_text(case: Case, call: ProposedCall | None = None) -> MessageText:
         value = fields.data if fields is not None and fields.is_whole else case.value  # a yes covers all of it
     except Exception as error:  # loading runs the code of any class, which this process may lack
         return MessageText(why_hidden=f"not readable here: {shown_text(str(error))}")
-    cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (terms.group,)}
+    return split_message(value, terms.group)
+
+
+def split_message(value: Any, group: str) -> MessageText:
+    """Return the body of a value and its other fields. `group` names the field that is left out."""
+    cells = {".".join(map(str, path)): cell for path, cell in leaves(value) if path != (group,)}
     texts = {name: shown_text(cell, name) for name, cell in cells.items()}
     prose = [name for name, cell in cells.items() if isinstance(cell, str)]
     prose.sort(key=lambda name: (name.rpartition(".")[2].lower() in BODY_NAMES, len(texts[name])))

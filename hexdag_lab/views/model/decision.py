@@ -16,6 +16,7 @@ from hexdag_lab.core.dag.code.source.text_nodes import own_params
 from hexdag_lab.core.machine.explain.case_report import changes_queue
 from hexdag_lab.core.machine.explain.conversation import rivals
 from hexdag_lab.core.machine.explain.dry_runs import marked
+from hexdag_lab.core.machine.explain.influence import may_decide
 from hexdag_lab.core.machine.explain.needed import as_seen_by, needed_for
 from hexdag_lab.core.machine.explain.outline import CardOutline
 from hexdag_lab.core.machine.explain.standing import MOST_RIVALS
@@ -87,6 +88,7 @@ def decision(
         "in_reply_to": wording.clean(proposal.in_reply_to, 80),
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, MOST_RIVALS)],
         "may_vote": may_vote(state, proposal, viewer),
+        "may_decide": may_decide(state, proposal, viewer),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
         "has_voted": any(ballot.voter == viewer for ballot in votes.ballots),
@@ -133,6 +135,7 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
         "progress": "Votes from before it expired do not count again." if ballots else card["progress"],
         "deadline": None,
         "needs_you": False,
+        "may_decide": False,
         "waits": "",
         "editable": False,
         "renewable": True,

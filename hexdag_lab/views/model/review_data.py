@@ -358,6 +358,7 @@ class CardData(Card):
     in_reply_to: str
     rivals: Sequence[str]
     may_vote: bool
+    may_decide: bool
     barred: str
     needs_you: bool
     has_voted: bool

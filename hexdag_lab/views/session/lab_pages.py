@@ -43,7 +43,7 @@ from hexdag_lab.views.render.versions import side_by_side
 
 from .card_trials import CardTrials
 from .expired import MOST_RUNS, Renewals
-from .inbox import inbox_groups
+from .inbox import OwnDecisions, inbox_groups
 from .item_previews import ItemPreviews
 from .run_screen import receipt_of
 from .user_session import UserSession
@@ -65,8 +65,13 @@ class LabPages:
         self._changed_items = ChangedItemLists()
         self._item_previews = ItemPreviews()
         self._trials = CardTrials(user.viewer)
+        self._own = OwnDecisions(user.viewer)
         self._looked = -TRUST_INTERVAL
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
+
+    def count_own_decisions(self) -> int:
+        """How many open proposals and questions of all runs the viewer can decide."""
+        return len(self._own.among(self._lab.inbox()))
 
     def decide(self, rows: Sequence[RunRow]) -> dict[str, Any]:
         """The open proposals of all runs, those that can be approved together, the expired ones that still fit, and
@@ -75,8 +80,12 @@ class LabPages:
         cards, alike, waiting = [], [], self._lab.inbox()
         asking = {handle.run_state.run: handle.run_state for handle in waiting if handle.kind == "question"}
         questions = [question for state in asking.values() for question in asked(state, viewer)]
+        own = self._own.among(waiting)
+        of_others = []
         for state, group in inbox_groups(waiting).values():
             proposal = group[0]
+            if own.isdisjoint(each.id for each in group):
+                of_others.append(proposal.id)
             if proposal.call is not None:
                 cards.append({**calls_decision(state, group, now, viewer), "live": True})
             else:
@@ -101,6 +110,9 @@ class LabPages:
             card = decision(run.feed.state, proposal, now, viewer)
             latest.append({**card, "receipt": receipt_of(run, card) if card["version"] else ""})
         return {
+            "own": len(own),
+            "others": len(waiting) - len(own),
+            "of_others": of_others + [question["id"] for question in questions if question["id"] not in own],
             "questions": questions,
             "cards": cards,
             "alike": alike if len(alike) > 1 else [],

@@ -377,7 +377,7 @@ class Workbench:
         names = [row.id for row in reversed(self._rows) if row.id not in of_files]
         return {
             "drafts": bool(self._lab.drafts()),
-            "waiting": sum(row.open for row in self._rows if row.status in GOING_ON),
+            "waiting": self._pages.count_own_decisions() if any(row.open for row in self._rows) else 0,
             "runs": names[:200],
             "files": self._files.names(),
             "runs_of_file": [row.id for row in self._files.runs_of(self._place.file)],

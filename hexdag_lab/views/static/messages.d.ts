@@ -1317,6 +1317,7 @@ export interface CardData {
   in_reply_to: string;
   rivals: string[];
   may_vote: boolean;
+  may_decide: boolean;
   barred: string;
   needs_you: boolean;
   has_voted: boolean;

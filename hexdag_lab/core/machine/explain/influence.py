@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from itertools import product
 from typing import Literal
 
+from hexdag_lab.core.machine.proposals.electorate import may_vote
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Verdict
@@ -17,6 +18,23 @@ from .needed import needed_for
 Influence = Literal["decides", "counts", "advice"]
 MAX_OTHERS = 3  #: voters whose answers are tried in each combination
 _ANSWERS = (None, Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.ABSENT)
+
+
+def may_decide(state: RunState, proposal: Proposal, viewer: str) -> bool:
+    """Return whether an open proposal waits for this person's yes, or would be settled by their vote alone."""
+    electorate = proposal.electorate
+    if electorate is None or proposal.state is not ProposalState.OPEN or not may_vote(state, proposal, viewer):
+        return False
+    if viewer in needed_for(state, proposal, viewer).names:
+        return True
+    policy = state.policy_for(proposal)
+    if viewer in proposal.cast() or proposal.sealed_to(viewer, policy):
+        return False
+    for choice in (Choice.APPROVE, Choice.REJECT):  # a veto is needed for no yes
+        ballots = proposal.cast() | {viewer: Ballot(choice, voter=viewer, at=state.at)}
+        if opinion_of(policy, ballots, electorate, state.at).verdict in (Verdict.YES, Verdict.NO):
+            return True
+    return False
 
 
 def influence_of(state: RunState, proposal: Proposal, voter: str) -> Influence:

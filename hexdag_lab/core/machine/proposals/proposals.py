@@ -26,7 +26,7 @@ from hexdag_lab.core.proposals.tool_call import only_by_its_node, replaced_call
 from hexdag_lab.core.proposals.turn import AgentTurn
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
-from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.agent import Role, Seat, how_to_join
 from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policy import Electorate, Verdict
@@ -268,7 +268,7 @@ def _may(state: RunState, who: str, what: str) -> Seat | NotAllowed:
         return NotAllowed(
             f"{who!r} is not a member of this run, so may not {what}",
             rule="stranger",
-            fix=f"lab.add_agent(… {who!r} …)",
+            fix=how_to_join(state.owner, who),
         )
     if seat.role is Role.OBSERVER:
         return NotAllowed(f"{who} is an observer, so may not {what}", rule="observer", fix="ask an orchestrator")

@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.runs.question import Ask, Question, misfit, same_question
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, StepPlace, call_text
-from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.agent import Role, how_to_join
 from hexdag_lab.core.votes.ballot import BY_DEFAULT
 
 ANSWERED = "ANSWERED"  #: the answer to a node that asked a question, in place of a proposal's state
@@ -118,7 +118,9 @@ def _barred(state: RunState, question: Question, who: str) -> NotAllowed | None:
         )
     if seat is None:
         return NotAllowed(
-            f"{who!r} is not a member of this run, so may not answer", rule="stranger", fix="lab.add_agent(…)"
+            f"{who!r} is not a member of this run, so may not answer",
+            rule="stranger",
+            fix=how_to_join(state.owner, who),
         )
     if question.ask.needs_person and not seat.human:
         return NotAllowed(f"only a person may answer {question.id}, not {who}", rule="person", fix=f"ask {state.owner}")

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.proposals import signatures
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.runs.model_calls import CallSource, Grants
-from hexdag_lab.core.votes.agent import Role
+from hexdag_lab.core.votes.agent import Role, how_to_join
 
 from .commands import refusal_for, why_unreachable
 from .table import queue_of
@@ -39,6 +39,9 @@ def rate(step: Step, m: ms.RateCase) -> None:
 
 
 def _why_not_rated(state: RunState, m: ms.RateCase) -> Refused | None:
+    if m.by not in state.seats:
+        text = f"{m.by} is not a member of queue {state.run} yet, so may not rate its cases"
+        return NotAllowed(text, rule="person", fix=how_to_join(state.owner, m.by))
     if not may_rate(state, m.by):
         text = f"only a person who is no observer can rate a case, not {m.by}"
         return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")

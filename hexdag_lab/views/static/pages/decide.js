@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { AllDecidedCalls } from "../conversation/decided_calls.tsx";
 import { Card } from "../review/card.tsx";
 import { Questions } from "../review/question.tsx";
-import { decisionsIn, keyOf } from "../review/tool_calls.tsx";
+import { keyOf } from "../review/tool_calls.tsx";
 import { ago } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 
@@ -13,6 +13,9 @@ import { Empty } from "../workbench/parts.js";
 /** @typedef {{ id: string, run: string, file: string, at: number, seen: string, may_vote: boolean }} Listed */
 /**
  * @typedef {object} DecidePage
+ * @property {number} own How many decisions the viewer can make.
+ * @property {number} others How many only others can.
+ * @property {string[]} of_others The cards and questions that have none for the viewer.
  * @property {{ id: string, seen: number }[]} questions
  * @property {Listed[]} cards
  * @property {string[]} alike The proposals that can be approved together.
@@ -21,12 +24,16 @@ import { Empty } from "../workbench/parts.js";
  */
 
 /** @param {{ data: DecidePage, acts: Acts, go: Go }} props */
-export function Decide({ data: { questions, cards, alike, expired, decided }, acts, go }) {
+export function Decide({ data, acts, go }) {
+  const { own: count, others, alike, expired, decided } = data;
+  /** @type {(entry: { id: string }) => boolean} */
+  const isOwn = ({ id }) => !data.of_others.includes(id);
+  const cards = data.cards.filter(isOwn);
   const [said, say] = useState("");
   const together = cards.filter((card) => alike.includes(card.id));
   const approveAll = async () =>
     say(await acts({ act: "vote_all", proposals: together.map((card) => [card.id, card.seen]) }));
-  const count = decisionsIn(cards) + questions.length;
+  const nothing = others ? "Nothing waits for your decision" : "Nothing waits for a decision";
   const runs = [...new Set(cards.map((card) => card.file || card.run))].join(", ");
   const oldest = Math.min(...cards.map((card) => card.at));
   /** @type {(card: Listed, form?: { compact?: boolean, folded?: boolean }) => unknown} */
@@ -41,6 +48,9 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
   // One list, so that a card which is decided keeps what it says.
   const list = [
     ...cards.map((card) => drawn(card, { compact: true })),
+    data.of_others.length > 0 && html`<h3 key="others">${others} ${others === 1 ? "waits" : "wait"} for others</h3>`,
+    html`<${Questions} key="questions" all=${data.questions.filter((asked) => !isOwn(asked))} acts=${acts} />`,
+    ...data.cards.filter((card) => !isOwn(card)).map((card) => drawn(card, { compact: true })),
     expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
     ...expired.map((card) => drawn(card, { compact: true, folded: !card.may_vote })),
     decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
@@ -51,13 +61,13 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
   return html`<main class="page">
     <header>
       <h2>
-        ${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : "Nothing waits for a decision"}
+        ${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}
       </h2>
       ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
-    <${Questions} all=${questions} acts=${acts} />
-    ${count === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
+    <${Questions} all=${data.questions.filter(isOwn)} acts=${acts} />
+    ${count + others === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
   </main>`;
 }

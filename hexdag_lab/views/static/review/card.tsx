@@ -188,6 +188,7 @@ function Decided({ card, acts, deciding, open }: FormProps) {
     <details class="hx-part decided" data-proposal={card.id} onToggle={(event) => setOpened(event.currentTarget.open)}>
       <summary>
         <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> · <span>{card.heading}</span>
+        <small class="dim"> in {card.file || card.run_label}</small>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         {card.alerts.map(({ kind, headline }) => kind === "listening" && <small class="warn"> {headline}</small>)}
         <Sides card={card} />

@@ -23,6 +23,8 @@ export const Conversations = createContext<{
 
 type Props = { card: CardData; calls: ToolCallsData; acts: Acts };
 
+type DecidedCard = Pick<CardData, "id" | "state"> & { run_label?: string };
+
 const MIN_ROWS_TO_FILTER = 6;
 const MAX_GIST = { characters: 30, arguments: 5 };
 const QUANTITY = /(^|_)(amount|total|price|cost|cents|dollars|quantity)$/i; // a sum of ids would be noise
@@ -106,7 +108,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const times = total > 1 ? `, ${total} times` : "";
   const heading = `${calls.node} ${isOpen ? "wants" : "asked"} to call ${calls.tool}${times}`;
   const facts = [
-    `in ${card.run}`,
+    `in ${card.run_label}`,
     filter && `${found.length} of ${calls.rows.length} match`,
     !calls.more && totalOf(found),
   ];
@@ -176,7 +178,7 @@ function gistOf(all: ArgumentData[], isApproved: boolean): string {
 }
 
 /** In a list, a decided call is folded. */
-export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "state">; calls: ToolCallsData }) {
+export function DecidedCall({ card, calls }: { card: DecidedCard; calls: ToolCallsData }) {
   const [isOpened, setOpened] = useState(false);
   const unfolded = useRowSet();
   const [row] = calls.rows;
@@ -189,6 +191,7 @@ export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "stat
       <summary>
         <b class={OUTCOME_TONES[card.state] ?? "dim"}>{row?.status}</b> · {calls.tool} in {calls.node}
         {row?.item && `, ${row.noun} ${row.item}`}
+        {card.run_label && <small class="dim"> in {card.run_label}</small>}
         {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [], card.state === "APPLIED")}</span>}
       </summary>
       {isOpened && <Rows rows={calls.rows} unfolded={unfolded} />}

@@ -201,14 +201,14 @@ const Keys = ({ bench }) => html`<label class="dim keys"><input type="checkbox" 
 const PATIENCE = 3000; // milliseconds
 
 // A saved page cannot tell that it has no Python behind it: its hello just gets no answer.
-function Unanswered({ isRun }) {
+function Unanswered({ isRun, isEmbedded }) {
   const [late, setLate] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setLate(true), PATIENCE);
     return () => clearTimeout(timer);
   }, []);
-  const why = "Waiting for Python, perhaps for the end of a cell. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
-  return html`<p class="empty">${!late ? "Loading …" : isRun ? why : "Waiting for Python, perhaps for the end of a cell …"}</p>`;
+  const why = "Still loading. In a notebook, a cell that runs may hold this up. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
+  return html`<p class="empty">${!late ? "Loading …" : !isEmbedded ? "Still loading: the server has not answered yet …" : isRun ? why : "Still loading …"}</p>`;
 }
 
 function App({ bench, View }) {
@@ -224,7 +224,7 @@ function App({ bench, View }) {
 
 function Pages({ bench, View }) {
   const parts = asItStands(bench.parts, Boolean(bench.gone)), { me, place, nav, notice } = parts;
-  if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} />`;
+  if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} isEmbedded=${bench.box.classList.contains("embedded")} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
   const note = html`${told && html`<p class="notice" role="alert">${told}</p>`}<${NoticeBar} />`;
