@@ -93,7 +93,10 @@ class FeatureChoice:
         return sorted(further, key=lambda step: step.has_words)
 
     def _clocks(self) -> list[Feature]:
-        """Return further features of dates, to try in an experiment. Trees find detail that the quick model misses."""
+        """Return further features of dates, to try in an experiment. Trees find detail that the quick model misses.
+
+        They are tried only for a date of which the model already has such a feature.
+        """
         if len(self._rows) < MIN_UNSCREENED_ROWS or self._sample.is_linear or self._sample.is_ordered:
             return []
         return list(filter(self._screening.is_new, self._other_clocks))

@@ -87,5 +87,8 @@ def _swap_day_and_month(pattern: str) -> str:
 
 
 def _is_monthly(dates: pd.Series) -> bool:
-    """Whether the dates fall on one day of the month over several years, which shows that 01.03. is in March."""
+    """Whether the dates fall on one day of the month over several years, which shows that 01.03. is in March.
+
+    01.03.2024 may also be among the first days of January, but only a monthly series goes on for years.
+    """
     return bool(dates.dt.day.nunique() == 1 and dates.dt.month.nunique() > 1 and dates.dt.year.nunique() > 1)

@@ -62,7 +62,10 @@ def _plain_name(name: object) -> str:
 
 
 def _own_features(unchanged: FitInput, roles: Mapping[str, str]) -> Iterator[str]:
-    """Yield the names of the model's columns, except indicators such as "city_Oslo", which quote the data."""
+    """Yield the names of the model's columns, except indicators such as "city_Oslo", which quote the data.
+
+    No new line of code may repeat a value of the data.
+    """
     features = unchanged.features
     prefixes = tuple(f"{name}_" for name in roles)
     for name in getattr(features, "columns", ()):
@@ -171,7 +174,10 @@ class _Search:
         return routed._replace(features=features) if routed and len(routed.features) == len(features) else None
 
     def _beside_user_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
-        """Move features of the index's date to a frame where they need not join a list such as `WEATHER`."""
+        """Move features of the index's date to a frame where they need not join a list such as `WEATHER`.
+
+        A part of that date can be computed in any frame.
+        """
         frame = seen.frames[0]
         if not all(feature.lists and frame.columns.intersection(feature.sources).empty for feature in recipe.features):
             return None

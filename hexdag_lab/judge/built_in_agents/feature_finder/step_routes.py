@@ -216,7 +216,10 @@ def _target_encoder(fit: FitInput) -> str:
 
 
 def _steps_beside_words(fit: FitInput) -> Iterator[str]:
-    """Yield the imputer and scaler that the numeric columns need before they join a sparse matrix of words."""
+    """Yield the imputer and scaler that the numeric columns need before they join a sparse matrix of words.
+
+    Few models accept gaps in a sparse matrix, and no scaler can come after it.
+    """
     if not isinstance(fit.features, pd.DataFrame):
         return
     numbers = fit.features.select_dtypes("number").to_numpy(float, na_value=np.nan)

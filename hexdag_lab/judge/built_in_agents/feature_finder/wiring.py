@@ -89,7 +89,10 @@ class Wiring:
         return changed
 
     def _carries_numbers(self, lists: tuple[str, ...]) -> bool:
-        """Whether a column in these lists reaches the model as a number, and is not one-hot encoded on the way."""
+        """Whether a column in these lists reaches the model as a number, and is not one-hot encoded on the way.
+
+        An encoder makes more columns of five values than of two, so the number of columns shows it.
+        """
         of_two = self._run([_tracer("tracer_a", "row % 2", lists)])
         if of_two is None or _head(of_two).equals(_head(self._unchanged)):
             return False

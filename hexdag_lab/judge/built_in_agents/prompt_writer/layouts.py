@@ -28,7 +28,10 @@ class PromptParts(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> PromptParts:
-        """Cut a prompt around its input. Without a placeholder, that follows an ending such as "Review: "."""
+        """Cut a prompt around its input. Without a placeholder, that follows an ending such as "Review: ".
+
+        The code may append the input to such a prompt.
+        """
         lines = text.split("\n")
         marked = [number for number, line in enumerate(lines) if MARK in line]
         written = [number for number, line in enumerate(lines) if line.strip()]

@@ -127,7 +127,10 @@ def _has_come_again(attempts: Sequence[Attempted]) -> bool:
 
 
 def _first_candidates(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
-    """Return the candidates to try before tuning a model. After new features, earlier ones come again."""
+    """Return the candidates to try before tuning a model. After new features, earlier ones come again.
+
+    New features may favor another kind of model.
+    """
     starts = space.starts(model)
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
     if not earlier or not model:
@@ -183,7 +186,10 @@ def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
 
 
 def _best_for_its_time(scored: Sequence[Attempted], noise: float) -> Candidate:
-    """Return the best candidate that is not much slower than another whose gain is the same within the noise."""
+    """Return the best candidate that is not much slower than another whose gain is the same within the noise.
+
+    Each step from slow settings is slow too, which a gain within the noise is not worth.
+    """
     top = max(_gains(scored))
     close = [past for past in scored if (past.gain or 0.0) >= top - noise]
     quickest = min(past.seconds for past in close)
@@ -269,7 +275,10 @@ def _ask_optuna(
 
 
 def _with_enough_trees(candidate: Candidate, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate:
-    """Scale a candidate's trees to its learning rate, from the best so far: half the rate needs twice the trees."""
+    """Scale a candidate's trees to its learning rate, from the best so far: half the rate needs twice the trees.
+
+    Drawn independently, the two mostly give models that stop too early.
+    """
     scored = [past for past in attempts if past.gain is not None]
     rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
     keys = {name: (where, name) for where, name in knobs}

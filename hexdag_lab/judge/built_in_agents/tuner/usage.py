@@ -95,7 +95,10 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
 
 
 def _varied_arguments(model: EstimatorCall, nodes: Sequence[ast.AST]) -> set[str]:
-    """Return the arguments that a loop varies, as `n_neighbors` in `for k in ks: Model(n_neighbors=k)`."""
+    """Return the arguments that a loop varies, as `n_neighbors` in `for k in ks: Model(n_neighbors=k)`.
+
+    Another model would ignore them, and be the same in each turn.
+    """
     loops = (node for node in nodes if isinstance(node, ast.For) and model.node in ast.walk(node))
     counters = {name.id for loop in loops for name in name_nodes(loop.target)}
     varied = {name for name, value in model.arguments.items() if counters & {used.id for used in name_nodes(value)}}

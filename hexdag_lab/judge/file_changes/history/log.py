@@ -163,7 +163,10 @@ class HistoryLog:
         return head
 
     def _show_old_runs(self, connection: Connection) -> None:
-        """List the studies from before there were histories as versions. They are recorded with the next event."""
+        """List the studies from before there were histories as versions. They are recorded with the next event.
+
+        Reading a history must not write to it.
+        """
         self._old = old_versions(connection, self.path)
         for number, old in enumerate(self._old, 1):
             version = FileVersion(

@@ -33,7 +33,10 @@ def outdated_by(before: FileCode, after: FileCode) -> list[str]:
 
 
 def _outputs(before: FileCode, after: FileCode) -> str:
-    """Name the cells whose outputs may be outdated: all from the first change on, or all after a module's change."""
+    """Name the cells whose outputs may be outdated: all from the first change on, or all after a module's change.
+
+    Any cell below a change may use what it makes, and any cell may use a module or a setting.
+    """
     if not is_notebook(after.path.name):
         return ""
     concerns_all = changed_modules(before, after) or changed_settings(before, after)

@@ -86,7 +86,10 @@ class _Step:
             self._editors_cells = cells_that_run(document_of(file.name, edits[0].data)) if edits else None
 
     def _with_prompt_files(self, code: FileCode) -> FileCode:
-        """Return the code with the latest version's settings if the pull can change a prompt's text file."""
+        """Return the code with the latest version's settings if the pull can change a prompt's text file.
+
+        The pull of a prompt may change nothing but that file.
+        """
         latest = self._log.latest
         if latest is None or all(map(is_code, files_in(self._state.dag.nodes.get(CELLS)))):
             return code

@@ -47,7 +47,10 @@ def read_modules(path: Path, texts: Iterable[str]) -> dict[str, str]:
 
 
 def _roots_of(path: Path) -> list[Path]:
-    """Return the folders from which the file may import: its own, those above its package, and the user's path."""
+    """Return the folders from which the file may import: its own, those above its package, and the user's path.
+
+    The project may be installed in editable mode, or be named by PYTHONPATH.
+    """
     roots = [path.parent]
     while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
         roots.append(roots[-1].parent)

@@ -203,7 +203,10 @@ class ModelBlock:
         return reports
 
     def _is_at_hand(self, statement: BlockStatement) -> bool:
-        """Whether a statement is near the model's block. A later cell that only looks at the original is not."""
+        """Whether a statement is near the model's block. A later cell that only looks at the original is not.
+
+        Such a cell stays with the original model, which keeps the change short.
+        """
         if not self.is_later(statement):
             return True
         neighbours = (neighbour for neighbour in self.statements if neighbour.text is statement.text)

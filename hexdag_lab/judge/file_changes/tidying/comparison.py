@@ -292,7 +292,10 @@ def _parallel_lists(model: ReplacedModel, compared: EntryList, edits: PlacedEdit
 
 
 def _zipped_with_models(model: ReplacedModel) -> set[ast.AST]:
-    """Return the lists that are paired with the models by `zip` or an index, and so need a further item too."""
+    """Return the lists that are paired with the models by `zip` or an index, and so need a further item too.
+
+    Otherwise `zip` would silently drop the new model, and `colors[i]` would fail for it.
+    """
     flow = model.flow
     partners: list[ast.expr] = []
     for node in (node for text in model.code for node in text.nodes):

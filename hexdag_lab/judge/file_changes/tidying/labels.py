@@ -293,7 +293,10 @@ def _rename_key(
 
 
 def _may_name_saved_file(model: ReplacedModel, uses: list[CodeString]) -> bool:
-    """Whether these strings may become part of a saved file's name, as in `dump(best, f"{name}.pkl")`."""
+    """Whether these strings may become part of a saved file's name, as in `dump(best, f"{name}.pkl")`.
+
+    The names of a pipeline's steps never do.
+    """
     if any("Pipeline(" in ast.unparse(use.text.statement_of(use.node)) for use in uses):
         return False
     for text in model.code:

@@ -113,7 +113,10 @@ def score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None:
 
 
 def _training_labels(evaluation: SeenEvaluation) -> Array:
-    """Return the labels to guess from: those of the training rows if known in the score's units, else the test's."""
+    """Return the labels to guess from: those of the training rows if known in the score's units, else the test's.
+
+    The mean of the test labels can be better than a guess, as with a trend.
+    """
     if evaluation.candidate is not None:
         splitter = evaluation.candidate.splitter
         if are_equal(splitter.labels[splitter.holdout.scored], evaluation.labels):

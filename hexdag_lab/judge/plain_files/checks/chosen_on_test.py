@@ -390,7 +390,10 @@ def _validating_callbacks(fit: SeenFit) -> list[Any]:
 
 
 def _loads_best_epoch(fit: SeenFit, loads: list[int], main: SeenEvaluation) -> bool:
-    """Whether the best epoch is saved, as by `ModelCheckpoint`, and is loaded again before the score."""
+    """Whether the best epoch is saved, as by `ModelCheckpoint`, and is loaded again before the score.
+
+    `ModelCheckpoint` by itself leaves the model at its last epoch.
+    """
     saves_best = any(getattr(callback, "save_best_only", False) for callback in _validating_callbacks(fit))
     scored = main.score.moment.clock if main.use is None else main.use.clock
     return saves_best and any(fit.clock < clock < scored for clock in loads)

@@ -71,7 +71,10 @@ def _too_few(text: str) -> Finding:
 
 
 def _is_near_to_perfect(measured: MeasuredScore) -> bool:
-    """Whether the score is close to perfect compared with a guess, and does not just have a wide interval."""
+    """Whether the score is close to perfect compared with a guess, and does not just have a wide interval.
+
+    A few large errors can also make the interval reach the perfect score.
+    """
     if measured.scoring is None or measured.perfect is None:
         return False
     guessed = score_guesses(measured.evaluation, measured.scoring)

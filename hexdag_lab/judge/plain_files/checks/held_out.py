@@ -112,7 +112,10 @@ def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
 
 
 def _has_counterpart(checked: CheckedRun, seen: SeenEvaluation) -> bool:
-    """Whether a score of training rows has a test score beside it, and cannot be mistaken for the result."""
+    """Whether a score of training rows has a test score beside it, and cannot be mistaken for the result.
+
+    A reader takes the last score for the result, unless the code says that it is of the training rows.
+    """
     moment = seen.score.moment
     others = [other for other in checked.evaluations if _is_counterpart(other, seen)]
     if any(other.fit is seen.fit or other.score.moment.clock > moment.clock for other in others):

@@ -200,7 +200,10 @@ class _FeatureSearch:
                 yield _Twin([key], "Each class of {label} is one range of {features}. " + _QUESTION, is_proven=False)
 
     def _is_label_of_row(self, name: str) -> bool:
-        """Whether the column `name` is each row's own label, and not today's price where tomorrow's is predicted."""
+        """Whether the column `name` is each row's own label, and not today's price where tomorrow's is predicted.
+
+        The two may have the same name, and features are rightly made from today's price.
+        """
         for assignment in self._origins.of_column(name):
             value = assignment.value
             if name in self._origins.columns_behind(value) and not self._origins.reads_own_row(value, name):

@@ -59,7 +59,10 @@ class ConditionReader:
         return set(re.findall(r"\w+", text)) | set(re.findall("`(.+?)`", text))
 
     def _of_mask(self, node: ast.AST, steps: int) -> set[str]:
-        """Return the names that decide a mask. A user's function counts only if it returns the mask itself."""
+        """Return the names that decide a mask. A user's function counts only if it returns the mask itself.
+
+        Any other function may just pass the labels on.
+        """
         match node:
             case ast.UnaryOp(operand=operand):
                 return self._of_mask(operand, steps)

@@ -85,14 +85,20 @@ class RowComparison:
         return Copies(is_copy, are_made and not ids)
 
     def _may_be_in_files(self, is_same: Array, sources: list[Any]) -> bool:
-        """Whether the data files repeat enough rows to explain the matches, so that the code need not make them."""
+        """Whether the data files repeat enough rows to explain the matches, so that the code need not make them.
+
+        A file may have a row twice under the same id, and two files may begin with the same rows.
+        """
         files = _distinct_files(sources)
         if not files or not (self._sides.is_split or len(files) > 1):
             return False
         return _count_repeats(files) >= (1 - MIN_SINGLE_SHARE) * int(is_same.sum())
 
     def _same_rows(self) -> Array | None:
-        """Return a mask of the test rows with a training row's index and values, or None if few or by chance."""
+        """Return a mask of the test rows with a training row's index and values, or None if few or by chance.
+
+        The index alone proves nothing, since two files both count from 0.
+        """
         train, test = self._sides.train, self._sides.test
         if train.index is None or test.index is None:
             return None

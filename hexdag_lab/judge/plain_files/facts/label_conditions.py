@@ -186,7 +186,10 @@ def _are_limits(columns: dict[Any, Array], is_kept: Array) -> bool:
 
 
 def _are_kept_classes(labels: pd.Series, is_kept: Array) -> Array:
-    """Return a mask of the rows whose class survives the filter. Dropping a whole class is no mistake."""
+    """Return a mask of the rows whose class survives the filter. Dropping a whole class is no mistake.
+
+    Without that class, the file just asks another question.
+    """
     return np.asarray(labels.isin(labels[is_kept].dropna()))
 
 

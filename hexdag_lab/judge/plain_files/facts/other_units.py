@@ -104,7 +104,10 @@ def _is_standard(values: Array) -> bool:
 
 
 def _is_from_0_to_1(values: Array) -> bool:
-    """Whether the values look min-max scaled by themselves: nearly all distinct, from exactly 0 to exactly 1."""
+    """Whether the values look min-max scaled by themselves: nearly all distinct, from exactly 0 to exactly 1.
+
+    If all rows were scaled together, only one side would have the smallest value, unless values repeat.
+    """
     if values.min() != 0 or values.max() != 1 or np.isin(values, (0, 1)).sum() > 2:
         return False
     return len(values) >= MIN_PRECISE_ROWS and len(np.unique(values)) > 0.9 * len(values)

@@ -46,7 +46,10 @@ def find_skipped_pipeline(new: NewRows) -> WrongInput | None:
 
 
 def find_refit_of_wide_rows(new: NewRows) -> WrongInput | None:
-    """Return a mistake if a transformer with a wide output, such as a vectorizer, is fitted again on new rows."""
+    """Return a mistake if a transformer with a wide output, such as a vectorizer, is fitted again on new rows.
+
+    Words and pixels have too many columns to follow, but the model gets the transformer's whole output.
+    """
     values = TransformerFlow(new.tables.checked.trace.flow)
     for call in new.tables.transforms_before(new.use.clock):
         refit = new.tables.fit_of(call)

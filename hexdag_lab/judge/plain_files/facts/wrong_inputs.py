@@ -409,7 +409,10 @@ class _InputComparison:
         return _other_code(codes, wrong[0], number)
 
     def _other_maps(self, position: int, codes: CategoryCodes) -> Iterator[WrongInput]:
-        """Yield an unproven mistake if a dict in the code gives a category another number than it was trained on."""
+        """Yield an unproven mistake if a dict in the code gives a category another number than it was trained on.
+
+        The dict may serve another purpose, so it proves nothing.
+        """
         known = [other.numbers.items() for other in self._training.codes.values()]
         if len(set(codes.numbers.values())) < len(codes.numbers):
             return

@@ -65,7 +65,10 @@ def propose_fix(lab: Lab, code: FileCode, fixed: FileCode, summary: FixSummary) 
 
 
 def _run_ids(path: Path) -> Iterator[str]:
-    """Return the ids to try for the run of a fix. Unlike a study's, they have the file's extension."""
+    """Return the ids to try for the run of a fix. Unlike a study's, they have the file's extension.
+
+    So a fix and a study never want the same id.
+    """
     name = (run_name(path.name).lstrip("-_.") or "notebook") + path.suffix
     return itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
 

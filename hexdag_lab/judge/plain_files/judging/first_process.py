@@ -124,7 +124,10 @@ def _scores_language_model(run: PlainRun, calls: Sequence[RecordedCall]) -> bool
 
 
 def _explain_unseen_calls(run: PlainRun, module_paths: Sequence[str], calls: Sequence[RecordedCall]) -> Refused | None:
-    """If a file neither fits nor splits, return a refusal about model calls that were not seen, where it has any."""
+    """If a file neither fits nor splits, return a refusal about model calls that were not seen, where it has any.
+
+    Advice about fits and splits would mislead the user of such a file.
+    """
     trace = run.trace
     has_model = trace.models.fitted_rows or trace.flow.fits or any(score.model for score in trace.scores)
     seen_calls = sum(call.is_chat for call in calls)

@@ -71,7 +71,10 @@ def run_again(send: Sender, isolation: Isolation, recorded: RecordedRun, variant
 
 
 def _compare_classes(score: SeenScore, recorded: RecordedRun) -> Iterator[Finding]:
-    """Yield a warning if this run predicts other classes than the first, which an equal score could hide."""
+    """Yield a warning if this run predicts other classes than the first, which an equal score could hide.
+
+    Predicted numbers differ anyway, so for them only the score counts.
+    """
     pairs = list(zip(score.call.arguments, recorded.arguments, strict=True))
     are_classes = all(new.dtype.kind != "f" or (new == new.round()).all() for new, _ in pairs)
     if are_classes and score.validation is None and not all(are_equal(new, old) for new, old in pairs):

@@ -106,6 +106,9 @@ def _is_allowed(request: FileRequest, key: RegionKey, text: str) -> bool:
 
 
 def _has_rows(region: str, inputs: Sequence[str]) -> bool:
-    """Whether a region of code has the rows' inputs. Those of a word or two are known only by their quotes."""
+    """Whether a region of code has the rows' inputs. Those of a word or two are known only by their quotes.
+
+    Code spells a line break as two characters.
+    """
     quoted = sum(f'"{text}"' in region or f"'{text}'" in region for text in inputs)
     return 2 * quoted > len(inputs) or copies_row("", region.replace("\\n", " "), inputs)

@@ -232,7 +232,10 @@ def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
 
 
 def _may_be_context(facts: PassFacts, shown: list[AnsweredRow]) -> bool:
-    """Whether rows in other rows' prompts are context, as in a dialogue: most are shown, each in few requests."""
+    """Whether rows in other rows' prompts are context, as in a dialogue: most are shown, each in few requests.
+
+    Examples, by contrast, are few or come with their labels.
+    """
     count = len(facts.scored.scored_rows)
     are_rare = all(2 * len(facts.rows.prompts.find(row.input)) < count for row in shown)
     return are_rare and 2 * len(shown) >= count

@@ -195,7 +195,10 @@ class FileScores:
         return pick(rivals.values(), key=lambda named: named.value)
 
     def _requests_of(self, named: NamedScore) -> frozenset[str]:
-        """Return the digests of a score's requests. Passes with the same ones are repeats, not alternatives."""
+        """Return the digests of a score's requests. Passes with the same ones are repeats, not alternatives.
+
+        The best of several repeats is only the luckiest.
+        """
         calls = self._file.tracer.calls
         return frozenset(calls[number].call.digest for numbers in named.sweep.calls.values() for number in numbers)
 

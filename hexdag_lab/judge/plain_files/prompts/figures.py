@@ -151,7 +151,10 @@ def _counts(row: AnsweredRow) -> bool:
 
 
 def _by_input(rows: Sequence[AnsweredRow]) -> dict[tuple[str, int], AnsweredRow]:
-    """Key the rows by input and a number that follows their labels, so that the order of threads does not matter."""
+    """Key the rows by input and a number that follows their labels, so that the order of threads does not matter.
+
+    Two rows may have the same input and different labels.
+    """
     counts = Counter[tuple[str, str]]()
     labels: dict[str, list[str]] = {}
     for row in rows:

@@ -94,7 +94,10 @@ def _as_printed(column: MarkColumn, printed: PrintedNumbers) -> MarkColumn | Non
 
 
 def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) -> MarkColumn | None:
-    """Add a 0 for each row that a list of results lacks, if the file prints its sum divided by all `count` rows."""
+    """Add a 0 for each row that a list of results lacks, if the file prints its sum divided by all `count` rows.
+
+    The list may lack the rows that have failed.
+    """
     missing = count - column.length
     is_most = len(column.marks) == column.length > missing > 0
     if not is_most or column.points or not any(column.marks):
@@ -104,7 +107,10 @@ def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) 
 
 
 def _computed_values(rows: RowMap) -> Iterator[tuple[Scalar, int]]:
-    """Yield the computed numbers that may be a mean, with their clocks. What is only read may be a row's own mark."""
+    """Yield the computed numbers that may be a mean, with their clocks. What is only read may be a row's own mark.
+
+    With few rows, a mean is often a round number, as a row's own mark is.
+    """
     tracer = rows.tracer
     for site, scalars in tracer.scalars.items():
         node = tracer.code.sites[site].node

@@ -67,7 +67,10 @@ class RowMap:
         return {value for value in values if isinstance(value, str) and value in self.inputs}
 
     def _subjects_of(self, iteration: Iteration) -> set[str]:
-        """Return the inputs among an iteration's item or arguments. A blank one counts only alone, in a loop."""
+        """Return the inputs among an iteration's item or arguments. A blank one counts only alone, in a loop.
+
+        One row's input may be blank, but so may any field or argument beside the real input.
+        """
         subjects = self.inputs_in(iteration.subject.values())
         return {text for text in subjects if text.strip()} or (set() if iteration.loop is None else subjects)
 

@@ -75,7 +75,10 @@ class PlainFile(NamedTuple):
         return [CellStatement(a, node, self.name, a != b) for node, a, b in zip(nodes, cells, following, strict=True)]
 
     def _of_cell(self, number: int, text: str) -> list[CellStatement]:
-        """Return a cell's statements. Invalid Python becomes a `raise`, so it fails only when run, as in Jupyter."""
+        """Return a cell's statements. Invalid Python becomes a `raise`, so it fails only when run, as in Jupyter.
+
+        Such a cell may stand below the score.
+        """
         try:
             return cell_statements(self.name, number, text)
         except SyntaxError as error:

@@ -176,7 +176,10 @@ class HalfPass:
     def _run_and_send(
         self, stand_ins: Sequence[RecordedCall], to_send: Container[int]
     ) -> tuple[_EndedRun, list[RecordedCall]]:
-        """Replay both halves, so that equal requests are not mixed up, and really send the calls in `to_send`."""
+        """Replay both halves, so that equal requests are not mixed up, and really send the calls in `to_send`.
+
+        With only one half in the queue, a row could take the stand-in of another that has the same words.
+        """
         queue = self._queue(stand_ins)
         tracer = ValueTracer(CodeSites(), self._max_rows)
         handles: dict[int, _RecordingHandle] = {}

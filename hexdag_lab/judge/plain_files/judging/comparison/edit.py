@@ -182,7 +182,10 @@ class EditComparison:
         self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
 
     def _require_passed_probes(self, scorer: Scorer, before: PredictedRows, places: ScorePlaces | None) -> None:
-        """Probe the edit against the base's predictions `before`, and raise `Unchecked` if a probe fails."""
+        """Probe the edit against the base's predictions `before`, and raise `Unchecked` if a probe fails.
+
+        Without `places`, only a disturbance that has exposed the base is tried.
+        """
         pair = self._pair
         old, new = pair.sides()
         has_same_rows = pair.on_base_split is None

@@ -98,7 +98,10 @@ class MeasuredEdit(NamedTuple):
         return self.gain > 0 or not self.has_same_rows
 
     def _has_new_computation(self) -> bool:
-        """Whether the edit may compute a new input column. Only such a column can bring in other rows."""
+        """Whether the edit may compute a new input column. Only such a column can bring in other rows.
+
+        A library's model predicts each row by itself.
+        """
         inputs = self.new.code.computed_inputs
         return inputs is None or not set(inputs).issubset(self.old.code.computed_inputs or ())
 
@@ -227,7 +230,10 @@ class _ProbedEdit:
             yield run._replace(of_base=self._reordered_base())
 
     def _reordered_base(self) -> Array | None:
-        """Return the base's predictions with reordered test rows, in a form comparable with the file's, or None."""
+        """Return the base's predictions with reordered test rows, in a form comparable with the file's, or None.
+
+        The base may depend on the order of the rows too.
+        """
         scored = None if self._base is None else self._base.reordered()
         if scored is None:
             return None

@@ -247,7 +247,10 @@ def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | Non
 
 
 def _have_sure_rows(old: ScoredPass, new: ScoredPass) -> bool:
-    """Whether both passes surely have their rows right. Two guesses without a common row may both be wrong."""
+    """Whether both passes surely have their rows right. Two guesses without a common row may both be wrong.
+
+    They may be the prompts themselves, or two columns of the same rows.
+    """
     if old.has_named_rows and new.has_named_rows:
         return True
     are_borne_out = all(side.is_probed and not side.doubt for side in (old, new))

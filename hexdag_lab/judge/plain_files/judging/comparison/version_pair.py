@@ -416,7 +416,10 @@ class PairedVersions:
         return len(old.test.labels) == len(new.test.labels) and new.has_same_predictions(self.present.first.scored)
 
     def _doubt_unprobed(self, judgement: EditVerdict) -> tuple[HoldoutVerdict, str]:
-        """Return the verdict and its reason, but "unchecked" if the winner could not be probed for leaks."""
+        """Return the verdict and its reason, but "unchecked" if the winner could not be probed for leaks.
+
+        A leak only makes a score look better, so it cannot be why a version loses.
+        """
         old, new = self.sides()
         if judgement.verdict == "better" and new.unprobed:
             return "unchecked", f"A leak cannot be ruled out in your file, because {new.unprobed}."

@@ -199,7 +199,10 @@ def find_leaking_step(baseline: Baseline, dependence: LabelDependence) -> Leakin
 
 
 def _differs(true: Array, hidden: Array, is_long: bool, later_rows: int) -> bool:
-    """Whether a column differs between the two runs by more than the false labels themselves do."""
+    """Whether a column differs between the two runs by more than the false labels themselves do.
+
+    The labels differ in their order, or in the later rows.
+    """
     if not is_long:
         return not np.array_equal(true, hidden)
     if not later_rows:

@@ -155,7 +155,10 @@ class PointSearch:
         return (point, run) if self.is_faithful(run) else None
 
     def _note_dependence(self, point: HidingPoint, hidden: BaselineRun) -> None:
-        """Record that a run with hidden labels predicts otherwise: by lags or a leak. A failed run shows neither."""
+        """Record that a run with hidden labels predicts otherwise: by lags or a leak. A failed run shows neither.
+
+        A run that fails, or gets other rows, has only filtered by the label, which is no leak.
+        """
         if hidden.predicted is None or self._dependence is not None:
             return
         dependence = LabelDependence(point, self.label_sources, hidden.predicted, self._truth, self._predictions)

@@ -150,7 +150,10 @@ class Preparation:
         )
 
     def _later_attributes(self) -> Iterator[str]:
-        """Yield the model's attributes that the code below the score reads. Agents do not see that code."""
+        """Yield the model's attributes that the code below the score reads. Agents do not see that code.
+
+        An agent's model may lack these attributes.
+        """
         first = self._first
         names = {name for statement in first.statements[first.model : first.end] for name in bound_by(statement.node)}
         for statement in first.request.file.statements()[first.end :]:

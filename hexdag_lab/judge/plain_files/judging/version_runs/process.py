@@ -356,7 +356,10 @@ class _Version:
         return scored
 
     def _reference(self, rows: ProbedRows, test: PredictedRows) -> PredictedRows:
-        """Return the predictions to compare with. A random model's fold is refitted alone, as the probe fits it."""
+        """Return the predictions to compare with. A random model's fold is refitted alone, as the probe fits it.
+
+        A fold that is fitted alone gets other random numbers than it does after the other folds.
+        """
         assert self._score is not None
         if self._score.main.score.validation is None or not any(facts.draws for facts in self._score.model_facts):
             return test

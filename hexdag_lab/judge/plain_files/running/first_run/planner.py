@@ -206,7 +206,10 @@ class Planner:
         )
 
     def _may_fail(self) -> Iterator[int]:
-        """Yield the statements that may fail in a fit: excused ones, and folder operations that work only once."""
+        """Yield the statements that may fail in a fit: excused ones, and folder operations that work only once.
+
+        The fits of a process share their folders, so only the first can move one.
+        """
         run = self._run
         yield from run.failures(excused=True)
         for index, statement in enumerate(run.statements[: self._model.stop]):

@@ -70,7 +70,10 @@ def _of_calls(score: ScoreCandidate) -> float | None:
 
 
 def _of_folds(seen: SeenScore, metric: MetricFunction) -> float | None:
-    """Return our score of a cross-validation, or None if fitting its last fold again gives the user's number."""
+    """Return our score of a cross-validation, or None if fitting its last fold again gives the user's number.
+
+    A cross-validation keeps no predictions, so that fold is fitted again, as an experiment would fit it.
+    """
     assert seen.validation is not None
     assert seen.repeat is not None
     repeat = seen.repeat

@@ -98,7 +98,10 @@ def why_score_is_lost(run: PlainRun) -> Refused | None:
 
 
 def _one_label(run: PlainRun) -> Refused | None:
-    """Return a refusal if the test labels are all the same, or a cross-validation's score is not defined."""
+    """Return a refusal if the test labels are all the same, or a cross-validation's score is not defined.
+
+    Labels that are all the same cannot be recognised among the parts of a split.
+    """
     sizes = {len(test) for division in run.trace.divisions for _, test in division.pairs}
     sizes |= {len(selection.rows) for selection in run.trace.selections}
     for score in run.trace.scores:

@@ -320,7 +320,10 @@ def _steps_of(estimator: Any) -> list[Any]:
 
 
 def _is_predictor(value: Any) -> bool:
-    """Whether a value predicts labels, unlike a pipeline that only transforms, or a model of clusters or outliers."""
+    """Whether a value predicts labels, unlike a pipeline that only transforms, or a model of clusters or outliers.
+
+    Such a pipeline still has `predict` in its class. Clusters and outliers are features, not labels.
+    """
     if not (hasattr(type(value), "predict") and hasattr(value, "predict")):
         return False
     return _UNSUPERVISED.isdisjoint(kind.__name__ for kind in type(predictor_of(value)).__mro__)

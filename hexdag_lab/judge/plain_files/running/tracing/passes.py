@@ -277,7 +277,10 @@ def _may_come_from(values: Array, output: Any) -> bool:
 
 
 def _join_scores(scores: list[PlacedScore]) -> PlacedScore | None:
-    """Compute a metric on all batches together. None for weights, or the user's own function, which may be a sum."""
+    """Compute a metric on all batches together. None for weights, or the user's own function, which may be a sum.
+
+    Weights belong to one batch.
+    """
     call, sites = scores[-1]
     if call.own is not None or call.has_weights or "sample_weight" in call.keywords:
         return None

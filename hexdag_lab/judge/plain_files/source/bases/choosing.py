@@ -153,7 +153,10 @@ def choose_base(name: BaseName | None, code: FileCode, history: FileHistory | No
 
 
 def _of_number_or_revision(name: str, number: int, code: FileCode, history: FileHistory | None) -> ChosenBase | None:
-    """Return the base for a name such as "v2" or "2024": a version or a git revision. Refuse one that is both."""
+    """Return the base for a name such as "v2" or "2024": a version or a git revision. Refuse one that is both.
+
+    Reports call a version "v2", as many projects do a release. A branch may be called "2024".
+    """
     is_version = any(version.number == number for version in history or [])
     revision = None
     if name.startswith("v") or not is_version:

@@ -145,7 +145,10 @@ def _is_of_another(load: _FileCall, name: str, saves: Sequence[_FileCall], studi
 
 
 def _format_of(load: _FileCall) -> set[str]:
-    """Return `{OWN_FORMAT}` if a load takes only certain models, as a booster's loader and skops do."""
+    """Return `{OWN_FORMAT}` if a load takes only certain models, as a booster's loader and skops do.
+
+    A library reads only its own models, and skops only the types that the loader trusts.
+    """
     modules = {node.module or "" for node in load.file.nodes if isinstance(node, ast.ImportFrom)}
     modules |= {node.name for node in load.file.nodes if isinstance(node, ast.alias)}
     packages = {module.partition(".")[0] for module in modules}
