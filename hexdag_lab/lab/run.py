@@ -967,6 +967,7 @@ class Run:
     def _run_again(
         self, by: Agent | str | None, change: Changeset, reason: str, in_reply_to: ProposalHandle | str
     ) -> ProposalHandle:
+        """Propose a retry or a rerun. The owner's also takes API keys and code that were corrected after a failure."""
         connection = self._connection
         if getattr(by, "id", by) in (None, connection.owner.id):  # from anybody else, new code would need a review
             state = self.state

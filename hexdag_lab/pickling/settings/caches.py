@@ -153,6 +153,7 @@ def _is_own_name(node: ast.AST) -> bool:
 
 
 def _does_more(function: Function, counter: str) -> bool:
+    """Whether the function does more than count and log: it calls something else, or returns another variable."""
     for node in ast.walk(function):
         match node:
             case ast.Call(called) if holder_of(called) not in _REPORTS:

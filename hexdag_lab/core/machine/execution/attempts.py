@@ -121,7 +121,12 @@ class _Portion(NamedTuple):
 
 
 def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -> _Portion:
-    """The next nodes, as many as there is room for. A node for which the budget has no room stays in the queue."""
+    """Take nodes from the queue until `room` of them are submitted.
+
+    A node may first need a look-up in the cache, or a lease. It then leaves the queue, as does one whose turn it is
+    not, and comes back when it can go. The first node that the budget `left` cannot pay for stays in the queue, ends
+    the portion, and sets `step.short`.
+    """
     batch: dict[str, int] = {}
     sought: dict[str, str] = {}
     missed: dict[str, str] = {}

@@ -136,6 +136,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
 
 def first_fits(state: RunState, chosen: ExperimentRecord) -> Fits:
     """Return the one fit of each side on which release 0.2 has based a proposal, so that its audit still works."""
+    # That release gave its fits no names, and stored the interval of the change with the experiment's score.
     before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
     if not before or not after or _mismatch(state, before, after):
         return Fits(before=before)

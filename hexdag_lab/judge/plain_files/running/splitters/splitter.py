@@ -102,7 +102,7 @@ def tables_of(selections: Sequence[RowSelection]) -> list[Any]:
 
 
 def all_labels(tables: Iterable[Any], rows: RowNumbers, scored: Array) -> Array | None:
-    """Return the whole column of which some rows are the scored labels; None if no table has one."""
+    """Return the whole column whose `rows` are the scored labels or determine them; None if no table has one."""
     if len(rows) != len(scored):
         return None
     long_enough = [table for table in tables if length(table) > rows.max()]
