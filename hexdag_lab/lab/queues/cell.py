@@ -67,9 +67,9 @@ class CellsBehind(NamedTuple):
 
 
 def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Mapping[str, Any] | None) -> CellStatus:
-    """Propose what has changed since the last call. Without `dag` or `inputs`, the queue keeps its own."""
+    """Propose what has changed since this user's last call. Without `dag` or `inputs`, the queue keeps its own."""
     state = connection.feed(name).state
-    last = load_last_call(connection, name)
+    last = load_last_call(connection, state)
     own = [proposal for proposal in state.proposals.values() if proposal.follows == CELL]
     kept: Mapping[str, ValueRef] = state.inputs
     if inputs is not None:
@@ -84,7 +84,7 @@ def propose_edits(connection: Connection, name: str, dag: Dag | None, inputs: Ma
     stored = [version.dag for version in reversed(state.versions)]
     stored += [content_after(state, one).dag for one in own if not one.terminal or _is_turned_down(one, last)]
     cell = QueueContent(state.dag if dag is None else with_stored_nodes(dag, bare, stored, last.bare), kept)
-    merge = merge_cell(state, cell, last.agreed, last.pulled, turned_down)
+    merge = merge_cell(state, cell, last.agreed, last.pulled, turned_down, user=connection.owner.id)
     lines = list(_describe(name, merge))
     try:  # half of an edit could break real cases, so a conflict holds back all of it
         change = change_of(state, cell, [] if merge.conflicts else merge.edited)

@@ -57,8 +57,10 @@ def merge_cell(
     agreed: Mapping[str, int],
     pulled: Mapping[str, int],
     turned_down: Iterable[Proposal],
+    *,
+    user: str,
 ) -> CellMerge:
-    """Sort the parts. `agreed` has the last version in which an earlier call found each of them the same.
+    """Sort the parts. `agreed` has the last version in which an earlier call of `user` found each of them alike.
 
     `pulled` has the last that was written into a file. That is a base only for new edits, since a kernel may still
     have the old code, which must not undo the change."""
@@ -66,7 +68,7 @@ def merge_cell(
     head = state.versions[-1]
     refusals = [(proposal, content_after(state, proposal)) for proposal in turned_down]
     for part in _parts(cell, *state.versions):
-        base = max(agreed.get(part, 1), _last_given(state, part))
+        base = max(agreed.get(part, 1), _last_given(state, part, user))
         seen = max(base, pulled.get(part, 1))
         if _is_same(part, head, cell):
             merge.same.append(part)
@@ -103,6 +105,29 @@ def content_after(state: RunState, proposal: Proposal) -> QueueContent:
     return QueueContent(base.dag.apply(change), inputs_after(base.inputs, proposal.changeset))
 
 
+def undone_versions(state: RunState, proposal: Proposal) -> dict[int, list[str]]:
+    """Return the parts that a proposal takes back, by the number of the version whose change of them it undoes."""
+    head = state.versions[-1]
+    change = proposal.changeset.rebase(head.dag)
+    if isinstance(change, Conflict):
+        return {}
+    proposed = QueueContent(head.dag.apply(change), inputs_after(head.inputs, change))
+    undone: dict[int, list[str]] = {}
+    for part in _parts(head, proposed):
+        if _is_same(part, head, proposed):
+            continue
+        changes = reversed(_changes(state, part))
+        undoes = (after for before, after in changes if _goes_back(part, before, after, head, proposed))
+        if (version := next(undoes, None)) is not None:
+            undone.setdefault(version.number, []).append(part)
+    return undone
+
+
+def all_parts(state: RunState) -> list[str]:
+    """Return the parts of all versions."""
+    return _parts(*state.versions)
+
+
 def _parts(*contents: QueueContent | Version) -> list[str]:
     nodes = {name for content in contents for name in content.dag}
     inputs = {INPUT + name for content in contents for name in content.inputs}
@@ -125,8 +150,25 @@ def _changes(state: RunState, part: str) -> list[tuple[Version, Version]]:
     return [(before, after) for before, after in pairs if not _is_same(part, before, after)]
 
 
-def _last_given(state: RunState, part: str) -> int:
-    return max((after.number for _, after in _changes(state, part) if after.from_cells), default=1)
+def _last_given(state: RunState, part: str, user: str) -> int:
+    """A colleague's version says nothing of what this user's cell has had."""
+    return max((after.number for _, after in _changes(state, part) if after.from_cells and after.by == user), default=1)
+
+
+def _goes_back(part: str, before: Version, after: Version, head: Version, proposed: QueueContent) -> bool:
+    """Whether a part returns to what it was before a version: as a whole, or in one piece beside other edits."""
+    if _is_same(part, before, proposed):
+        return True
+    old, new, present, wanted = (_pieces(part, content) for content in (before, after, head, proposed))
+    return any(wanted.get(name) == digest != present.get(name) == new.get(name) for name, digest in old.items())
+
+
+def _pieces(part: str, content: QueueContent | Version) -> dict[str, str]:
+    """Return the digests of a node's own function, and of the helpers and constants that it reaches."""
+    if part not in content.dag:
+        return {}
+    code = content.dag.nodes[part].code
+    return {"": code.own.hex(), **dict(code.reached)}
 
 
 def _reverted_version(state: RunState, part: str, cell: QueueContent) -> int:
