@@ -85,6 +85,7 @@ from .core.votes.ballot import Ballot, Choice
 from .lab import Run
 from .runtime.agents.agent_runner import Context
 from .runtime.agents.prompts import change_prompts, find_prompts
+from .runtime.agents.stored_catalog import catalog_for
 from .runtime.publish.call_context import conversation_before, unread_messages, why_call_is_unreadable
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
@@ -701,6 +702,7 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
     goal = _goal_text(mind, state.discussion.goal)
+    context = context._replace(catalog=catalog_for(state, context.agent, context.catalog, context.shipping))
     operations = _operations_for(mind, context, occasion)
     inputs = _inputs_of(context.run)
     results, missing = _results_read(context, mind)

@@ -36,6 +36,7 @@ from hexdag_lab.core.base.errors import DagError, HexdagError, Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.limits import MOST_CALLS, RateLimit
 from hexdag_lab.core.base.wording import counted
+from hexdag_lab.core.dag.catalog import Operation
 from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.dag.code.display.hidden import HIDDEN
 from hexdag_lab.core.machine.explain.diffs import versions_diff
@@ -56,6 +57,7 @@ from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.lab.source_change import TextEditor, stored_functions
 from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
+from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 from hexdag_lab.runtime.publish.call_context import unread_messages, why_call_is_unreadable
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.worker.question_node import question as ask_node
@@ -328,7 +330,7 @@ class Toolbox:
         """Propose to add nodes of the catalog, remove nodes, or change edges. `catalogue` has the form of the steps."""
 
         def make(target: Run) -> ProposalHandle:
-            operations = shared_catalog(connection_of(self.lab)).operations
+            operations = self._operations(target)
             answer = change_form(operations, sorted(target.dag.nodes)).model_validate({"reason": "", "steps": steps})
             change = change_of(answer, target.dag, operations)
             if isinstance(change, list):
@@ -555,17 +557,29 @@ class Toolbox:
                 "cost": float(one.spec.cost),
                 "needs": sorted(one.spec.requires),
             }
-            for one in shared_catalog(connection_of(self.lab)).operations
+            for one in self._operations(self._latest_run())
         ]
         return {"operations": listed, "steps": list(STEPS)}
 
     def change_schema(self) -> dict[str, Any] | None:
         """The JSON schema of a change of the latest run; None without an active run."""
-        operations = shared_catalog(connection_of(self.lab)).operations
+        run = self._latest_run()
+        if run is None:
+            return None
+        return change_form(self._operations(run), sorted(run.dag.nodes)).model_json_schema()
+
+    def _latest_run(self) -> Run | None:
         try:
-            return change_form(operations, sorted(self._run("").dag.nodes)).model_json_schema()
+            return self._run("")
         except HexdagError:
             return None
+
+    def _operations(self, run: Run | None) -> tuple[Operation, ...]:
+        connection = connection_of(self.lab)
+        catalog = shared_catalog(connection)
+        if run is not None:
+            catalog = catalog_for(run.state, self.agent, catalog, connection.shipping)
+        return catalog.operations
 
     def _run_of(self, proposal: str) -> Run:
         if not (run := run_of(proposal)):

@@ -347,7 +347,9 @@ def proposal_text(
     if proposal.call is not None:
         return f"Proposal {proposal.id}, tool_call. {tool_call_text(proposal.call, values=values)}"
     what = f"more budget: {proposal.raises}"
-    if proposal.raises is None:
+    if proposal.new_rules is not None:
+        what = f"{proposal.summary}, as the lines above say"
+    elif proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
     outline = CardOutline(state, proposal, names_cases=False)
     lines = [

@@ -432,7 +432,7 @@ class Lab:
     ) -> Queue:
         """Make or open a queue, in which cases keep arriving, and each is handled once.
 
-        If the queue exists, this proposes what has changed in `dag` and `inputs` since the last call, and revises or
+        If the queue exists, this proposes what has changed in `dag` and `inputs` since your last call, and revises or
         withdraws its open proposal. Code that was rejected or reverted is not proposed again. An option that is left
         out stays as it was.
 
@@ -447,7 +447,7 @@ class Lab:
                 They run on all done cases, also on earlier ones, and in the tests of proposals.
             allow: The hosts or paths that may get any request while a proposal is tested, as in a dry run.
             budget: As in `start`. An edit lowers `cost` or `item` at once; to raise them, use `raise_budget`.
-            policy: Whose votes decide a change. An existing queue keeps its own too.
+            policy: Whose votes decide a change. An existing queue keeps its own: see `Queue.propose_rules`.
             tool_policy: Whose votes decide the calls of tools that need approval.
             group: The field of a case's value that says what it belongs to. The cases of a group run in turn, and the
                 one that runs can take the next with `RunContext.receive`. Once given, it cannot change.

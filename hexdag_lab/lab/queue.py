@@ -14,6 +14,8 @@ from hexdag_lab.core.base.errors import RunFailed, SchemaError
 from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import counted, first_lines
+from hexdag_lab.core.dag.catalog import Catalog
+from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.node import NodeRef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.queues.table import graph_of, is_stage, queue_of
@@ -29,6 +31,8 @@ from hexdag_lab.core.machine.queues.troubles import (
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.ratings import CheckFunction, Rating, describe_missing_verdict
 from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.votes.policies.presets import Preset
+from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.runtime.publish.cases import CaseList
 from hexdag_lab.serialization.case_keys import key_fields, keyed_cases
 
@@ -39,6 +43,7 @@ from .question import QuestionHandle
 from .queues.adding import add_cases
 from .queues.cell import CellStatus
 from .queues.rating import rate
+from .queues.rules import ship_rules, warn_of_idle_names
 from .queues.sending import send
 from .queues.waits import KnownCases
 from .results import results_of, warn_user
@@ -137,6 +142,38 @@ class Queue(Run):
     def ratings(self) -> dict[str, Rating]:
         """The ratings by key, the oldest first. Each has its `value`, `note`, `expect`, `by` and `at`."""
         return dict(sorted(queue_of(self.state).ratings.items(), key=lambda pair: pair[1].at))
+
+    def propose_rules(
+        self,
+        *,
+        policy: Policy | Preset | None = None,
+        tool_policy: Policy | Preset | None = None,
+        catalog: Catalog | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+    ) -> ProposalHandle:
+        """Propose who decides from now on, or what agents may add. A rule that is left out stays as it is.
+
+        The present `policy` decides this as if it touched every node. It also needs the yes of the owner, or of a
+        person who decides calls now. Open requests then go to the new deciders, and those who lose a say get a notice.
+
+        Args:
+            policy: Whose votes decide a change.
+            tool_policy: Whose votes decide the calls of tools that need approval.
+            catalog: All operations from which agents may make nodes.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why, for the voters to read.
+
+        Raises:
+            Refused: If the members could not satisfy a policy, or if it waits for nobody.
+
+        Example:
+            >>> desk.propose_rules(tool_policy=hx.Owners({"*": ["lena", "omar"]}), reason="Lena is away")
+        """
+        rules = ship_rules(self._connection.shipping, policy, tool_policy, catalog)
+        proposal = self.proposed(by, Changeset.on(self.dag), reason, steers=rules)
+        warn_of_idle_names(self.state, rules)
+        return proposal
 
     def poll(self) -> None:
         """Read the source node again. This returns at once; `wait` covers the poll and its cases.

@@ -35,6 +35,7 @@ from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
 from .queues import commands, listening, polls, ratings, walkers
+from .queues.new_rules import hand_over_votes
 from .queues.requests import replace_requests
 from .queues.table import is_stage
 from .reuse import reuse
@@ -85,6 +86,8 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         job_reports.follow_pool(step, message)
     if step.state.ledger.open and may_lose_calls(step, message):
         charge_lost(step, message)
+    if step.state.earlier_rules is not state.earlier_rules:
+        hand_over_votes(step)
     if state.queue is not None and state.queue.terms.group:
         replace_requests(step)
     waits.follow_up(step, state, message)

@@ -35,7 +35,7 @@ from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Ballot
 from hexdag_lab.core.votes.credit import ToolCredit
-from hexdag_lab.core.votes.policy import Policy
+from hexdag_lab.core.votes.policy import Electorate, Policy
 from hexdag_lab.core.votes.signed import Proof
 from hexdag_lab.core.votes.trust import Trust
 
@@ -198,6 +198,22 @@ class ToolPolicySet(Event):
 
     tool_policy: Policy
     by: str
+
+
+@record
+class RulesChanged(Event):
+    """A queue has the rules of an applied proposal from now on. `lost_say` has the people who decide less by them."""
+
+    proposal: str
+    lost_say: tuple[str, ...] = ()
+
+
+@record
+class VoteHandedOver(Event):
+    """An open vote begins again under a queue's new rules, with their voters."""
+
+    proposal: str
+    electorate: Electorate
 
 
 @record
@@ -1010,7 +1026,7 @@ AnyEvent = (
     | CaseJobChanged | CaseTestCharged | CaseTested | CaseTestEnded | CaseTestStarted
     | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
-    | CallReferred | ChangeReferred | RequestReplaced
+    | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
@@ -1024,7 +1040,7 @@ UNHOOKED = (
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
-    RequestReplaced, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
+    RequestReplaced, VoteHandedOver, NodePaced, ToolPolicySet, PollRequested, PollStarted, ProbeDue,
     CaseListens, CaseReceived, DeadlinesPassed, ListenerLeft, StepsRepeated,
     CaseRetried, CasesAdded, CasesArchived, CasesLeased, CasesMoved, LoadDue, QueueTermsSet, StageEnded, WalkerChanged,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

@@ -14,6 +14,7 @@ from hexdag_lab.core.dag.catalog import Listed
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.rules import QueueRules, ReplacedRules
 from hexdag_lab.core.proposals.turn import Discussion
 from hexdag_lab.core.runs.agent_calls import Usage
 from hexdag_lab.core.runs.attempt import Spending
@@ -28,6 +29,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.people import deadline_of, opinion_of
 from hexdag_lab.core.votes.policies.presets import solo as _solo
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
 from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict
 from hexdag_lab.core.votes.trust import Trust
 
@@ -145,7 +147,8 @@ class RunState(NamedTuple):
     numbered     the beginning of ids that end in a number, as those of nodes do -> the number and id of each proposal
     hooks        agent -> seq up to which its `on_event` has returned;  hookable  seq of the last event it is called for
     holds        the agents that nodes wait for, the oldest hold first
-    operations   what the lab's catalogue had when the run started
+    operations   what the lab's catalogue had when the run started, or what a queue's new rules have brought
+    catalog      in that case, the code of these operations;  earlier_rules  those that were replaced, the oldest first
     calls        agent -> what its calls of models come to;  failing  agent -> how often it has failed in a row
     suspended    agent -> why it is asked nothing more
     finished     somebody has said that nothing will change any more
@@ -235,6 +238,8 @@ class RunState(NamedTuple):
     queue: QueueState | None = None
     timed: frozenset[str] = frozenset()
     case_tests: PastCaseTests = PastCaseTests()
+    earlier_rules: tuple[ReplacedRules, ...] = ()
+    catalog: ValueRef | None = None
 
     @property
     def started(self) -> bool:
@@ -291,7 +296,29 @@ class RunState(NamedTuple):
 
     def policy_for(self, proposal: Proposal) -> Policy:
         """The policy that decides a proposal. The run's own never decides a tool call."""
-        return self.policy if proposal.call is None else self.tools.vote_on(proposal)
+        if not self.earlier_rules:
+            return self.policy if proposal.call is None else self.tools.vote_on(proposal)
+        rules = self.rules_under(proposal)
+        if proposal.call is None:
+            return rules.policy
+        return self.tools.earlier_votes.get(proposal.id) or ToolVote(rules.tool_policy)
+
+    @property
+    def rules(self) -> QueueRules:
+        return QueueRules(self.policy, self.tool_policy, self.operations)
+
+    def rules_under(self, proposal: Proposal) -> QueueRules:
+        """The rules that a proposal is voted on under. A decided one keeps them, so that its tally stays true."""
+        if proposal.electorate is None or proposal.electorate.rule_changes >= len(self.earlier_rules):
+            return self.rules
+        return self.earlier_rules[proposal.electorate.rule_changes].rules
+
+    @property
+    def policies(self) -> list[Policy]:
+        """The present, earlier and proposed policies. A process has to load those of users' own classes."""
+        proposed = filter(None, (self.proposals[id_].new_rules for id_ in self.open))
+        rules = [self.rules, *(replaced.rules for replaced in self.earlier_rules), *map(self.rules.after, proposed)]
+        return [policy for each in rules for policy in (each.policy, each.tool_policy)]
 
     @property
     def is_trying(self) -> bool:

@@ -29,6 +29,7 @@ from hexdag_lab.core.votes.policies.people import opinion_of
 from hexdag_lab.core.votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 from hexdag_lab.core.votes.signed import Proof
 
+from .rules import NewRules
 from .steer import Steer
 from .subjects import BudgetIncrease, CallSubject, GraphChange, Steering, Subject
 from .subjects import kind_of as kind_of
@@ -288,7 +289,7 @@ class Proposal:
 
     base         the number of the version it was made on;  checked  that of the version it was last checked on
     raises       an increase of the budget, instead of a change of the graph
-    steers       a move of a node, the end of the run or the terms of a study, instead of a change of the graph
+    steers       a move of a node, the end of the run, the terms of a study or new rules, instead of such a change
     in_reply_to  the earlier proposal that it replaces, after its voters asked for changes
     depth        the length of the chain of proposals that led to it: 1 for a first one
     approved     seq of its approval, 0 before;  waits  the nodes that have to finish before it is applied
@@ -457,6 +458,11 @@ class Proposal:
         return self.steers if isinstance(self.steers, StudyExtension) else None
 
     @property
+    def new_rules(self) -> NewRules | None:
+        """The rules that it gives to a queue, if it does."""
+        return self.steers if isinstance(self.steers, NewRules) else None
+
+    @property
     def subject(self) -> Subject:
         """What it asks for. The journal has a field for each kind."""
         if (call := self.decided_call) is not None:
@@ -469,7 +475,7 @@ class Proposal:
 
     @property
     def kind(self) -> str:
-        """Its kind: see `kind_of`, or "budget", "move", "cancel", "study" or "tool_call"."""
+        """Its kind: see `kind_of`, or "budget", "move", "cancel", "study", "rules" or "tool_call"."""
         return self.subject.kind
 
     @property

@@ -1,12 +1,14 @@
-"""Proposals other than changes of the graph: to move a node, to end the run, or to open or extend a study.
+"""Proposals other than changes of the graph: to move a node, end the run, open or extend a study, or set new rules.
 
-They destroy work in progress or let code run, so they are voted on and journaled like a change.
+They destroy work in progress, let code run or give a say, so they are voted on and journaled like a change.
 """
 
 from __future__ import annotations
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
+
+from .rules import NewRules
 
 GRACE = 10.0  #: seconds that a node gets to reach its next safe point
 
@@ -38,4 +40,4 @@ class End:
         return "the run ends"
 
 
-Steer = Move | End | StudyTerms | StudyExtension
+Steer = Move | End | StudyTerms | StudyExtension | NewRules

@@ -10,12 +10,13 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 
+from .rules import NewRules
 from .steer import End, Move, Steer
 from .tool_call import ProposedCall
 
 MAX_NAMED = 4  #: nodes in a title
 MANY_NODES = 10  #: with this many nodes or more, a title gives their number
-_STEERING_KINDS = {Move: "move", End: "cancel", StudyTerms: "study", StudyExtension: "study"}
+_STEERING_KINDS = {Move: "move", End: "cancel", StudyTerms: "study", StudyExtension: "study", NewRules: "rules"}
 
 
 class GraphChange(NamedTuple):

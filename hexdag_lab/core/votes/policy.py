@@ -107,6 +107,8 @@ class Electorate:
         owner_confirms: Whether the owner has to approve it, although it is their own.
         funds_queue: Whether it raises the budget of a queue. It then has no deadline.
         needs_yes: Whether the lab or an agent asks for a higher budget. If no rule has an opinion, a person decides.
+        rule_keepers: If it changes a queue's rules, the people of whom one has to approve, unless one has proposed it.
+        rule_changes: How often the queue's rules had changed when these voters were chosen.
     """
 
     seats: tuple[Seat, ...]
@@ -131,6 +133,8 @@ class Electorate:
     funds_queue: bool = False
     needs_yes: bool = False
     new_prompts: tuple[str, ...] = ()
+    rule_keepers: tuple[str, ...] = ()
+    rule_changes: int = 0
 
 
 Ballots = dict[str, Ballot]

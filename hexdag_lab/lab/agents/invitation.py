@@ -13,7 +13,6 @@ import secrets
 import sys
 import time
 import warnings
-import zlib
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from hashlib import sha256
@@ -31,10 +30,8 @@ from hexdag_lab.core.votes.agent import EXECUTOR, Caps, Role, RoleName
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.connection.paths import home_of
 from hexdag_lab.lab.run_index import checked_id, run_rows
-from hexdag_lab.pickling.encrypted_code import to_blob, with_key
-from hexdag_lab.pickling.ship import pack_value
 from hexdag_lab.ports import CommitRefused, Store
-from hexdag_lab.runtime.agents.stored_catalog import unpack_catalog
+from hexdag_lab.runtime.agents.stored_catalog import pack_catalog, unpack_catalog
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey, make_secret, secret_of
 
@@ -289,10 +286,7 @@ def share_catalog(connection: Connection) -> None:
     """Store this process's catalog, if it has one. Raises `SchemaError` if it cannot be pickled or is too large."""
     if not (connection.catalog and connection.address):
         return
-    rows = [(one.spec, one.name, one.doc, one.params, one.risk) for one in connection.catalog.operations]
-    code = zlib.compress(pack_value(rows, "the catalog"))
-    body = to_blob(with_key(code, connection.shipping.key.mac))
-    data = connection.shipping.key.mac("catalog", body).encode() + b"\n" + body
+    data = pack_catalog(connection.catalog, connection.shipping.key)
 
     async def write(store: Store) -> None:
         if len(data) > store.limits.value:

@@ -110,6 +110,11 @@ def _describe_ignored(state: RunState, names: list[str]) -> str:
     if "budget" in names and state.budget is not None:
         arguments = 'cost=…, per="day"' if state.day else "…"
         text += f"run.raise_budget({arguments}) adds to its limits. "
+    if state.queue is not None and (rules := [name for name in names if name in ("policy", "tool_policy")]):
+        if state.earlier_rules:
+            text += f"Its rules were last changed by {state.earlier_rules[-1].proposal}. "
+        call = f"lab.queue({state.run!r}).propose_rules({', '.join(f'{name}=…' for name in rules)})"
+        return f"{text}To propose other rules, call {call}"
     if state.queue is not None:
         return f"{text}A queue with another name can have them; add the known cases to it with done=True"
     text += f"For a new run, call lab.attach({state.run!r}).unfollow(), and give lab.live another name"

@@ -17,6 +17,7 @@ from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.machine.explain.approvals import describe_change
 from hexdag_lab.core.machine.explain.dry_runs import marked, status_text
+from hexdag_lab.core.machine.explain.new_rules import rules_alert
 from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
 from hexdag_lab.core.machine.explain.title import change_without_reasons
 from hexdag_lab.core.machine.proposals.tool_voters import people_who_decide_calls
@@ -43,6 +44,7 @@ WORDS = 500  #: characters of the proposer's reason that go along
 MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are told
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 APPROVALS = "approvals"  #: the kind of a warning that a change touches `approve=`
+RULES = "rules"  #: that of a warning that somebody has lost a say
 
 
 class NoticeKind(StrEnum):
@@ -80,7 +82,8 @@ class Notice(NamedTuple):
 
     def is_among(self, kinds: Collection[str]) -> bool:
         """Whoever hears of the calls that need them also hears of a change that may take those away."""
-        return self.body["type"] in kinds or (self.body.get("kind") == APPROVALS and NoticeKind.NEEDED in kinds)
+        is_of_say = self.body["type"] == NoticeKind.WARNING and self.body.get("kind") in (APPROVALS, RULES)
+        return self.body["type"] in kinds or (is_of_say and NoticeKind.NEEDED in kinds)
 
 
 def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]:
@@ -98,6 +101,7 @@ def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
         yield from _study_notices(state, state.study, since)
         return
     yield from _approval_notices(state, now, since)
+    yield from _lost_say_notices(state, since)
     if state.resting:
         if state.at >= since:
             yield _at_rest(state)
@@ -178,6 +182,31 @@ def _approval_notice(state: RunState, proposal: Proposal, person: str) -> Notice
 
 def _approval_lines(proposal: Proposal) -> list[str]:
     return [describe_change(change) for change in proposal.approval_changes[:MOST_NAMES]]
+
+
+def _lost_say_notices(state: RunState, since: float) -> Iterator[Notice]:
+    for replaced in takewhile(lambda replaced: replaced.at >= since, reversed(state.earlier_rules)):
+        proposal = state.proposals[replaced.proposal]
+        for person in replaced.lost_say:
+            id_ = f"{proposal.id}/{person}/{RULES}"
+            body = {
+                "schema": 1,
+                "id": id_,
+                "type": NoticeKind.WARNING.value,
+                "person": person,
+                "run": state.run,
+                "proposal": proposal.id,
+                "kind": RULES,
+                "summary": f"{proposal.id} by {proposal.proposer} has changed the rules, and you have lost a say",
+                "by": proposal.proposer,
+                "reason": _rules_headline(state, proposal),
+            }
+            yield Notice(id_, body)
+
+
+def _rules_headline(state: RunState, proposal: Proposal) -> str:
+    alert = rules_alert(state, proposal)
+    return "" if alert is None else alert["headline"]
 
 
 def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
@@ -280,6 +309,8 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
     }
     if proposal.touches_approve:
         body[APPROVALS] = _approval_lines(proposal)
+    if proposal.new_rules is not None:
+        body["effect"] = _rules_headline(state, proposal)
     if proposal.opens is not None:
         body["study"] = list(proposal.opens.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:

@@ -417,12 +417,21 @@ class _Audit:
                 self._proposed(event)
             case ev.StudyExtended() if event.request is not None:
                 self.granted.append(room_to_answer(study_of(self.state), event.at))
+            case _:
+                self._look_at_decision(event)
+
+    def _look_at_decision(self, event: ev.AnyEvent) -> None:
+        match event:
             case ev.ProposalApproved():
                 self._approved(event)
             case ev.ProposalApplied():
                 self._applied(event)
             case ev.VersionCommitted():
                 self._version(event)
+            case ev.RulesChanged():
+                self._rules(event)
+            case ev.VoteHandedOver():
+                self._handed_over(event)
 
     def _seats(self, seq: int, seats: Iterable[Seat]) -> None:
         for seat in seats:
@@ -622,6 +631,18 @@ class _Audit:
         proposal = self.state.proposals[event.proposal]
         if proposal.call is not None and proposal.state is not ProposalState.APPROVED:
             self.wrong(event.seq, f"the call of {proposal.id} was let through without an approval")
+
+    def _rules(self, event: ev.RulesChanged) -> None:
+        proposal = self.state.proposals[event.proposal]
+        is_used = any(replaced.proposal == proposal.id for replaced in self.state.earlier_rules)
+        if proposal.state is not ProposalState.APPLIED or not proposal.approved or is_used:
+            self.wrong(event.seq, f"the rules of {proposal.id} were set without an approval")
+        self.notes.append(f"row {event.seq}: the rules of {proposal.id} hold from here on ({proposal.summary})")
+
+    def _handed_over(self, event: ev.VoteHandedOver) -> None:
+        old = self.state.proposals[event.proposal].electorate
+        if old is None or not old.rule_changes < event.electorate.rule_changes == len(self.state.earlier_rules):
+            self.wrong(event.seq, f"{event.proposal} got other voters, although the rules had not changed")
 
     def _action(self, event: ev.StepReached) -> None:
         correction = event.step.correction

@@ -20,6 +20,7 @@ from hexdag_lab.core.base.field_types import checked
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.signatures import Signable
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.model_calls import CallReport
 from hexdag_lab.core.runs.steps import StepEnd
@@ -45,6 +46,8 @@ def admit(
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
         checked(replace(move, grace=0.0) if move.grace == inf else move)  # it may wait for a safe point forever
+    if isinstance(message, ms.Propose) and isinstance(rules := message.steers, NewRules):
+        shipping.know(rules.policy, rules.tool_policy)
     match message:
         case ms.StartRun():
             shipping.know(message.policy, message.tool_policy)

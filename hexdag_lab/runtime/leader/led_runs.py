@@ -253,7 +253,7 @@ class RunLoader:
         self._runs.forget_damaged(run)
         try:
             state, past = await self._journal.state(run)
-            await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
+            await asyncio.to_thread(self._shipping.know, *state.policies)
             return state, past
         except Damaged as damaged:
             self._runs.feed(run).begin(damaged.state, EventHistory(damaged.events))

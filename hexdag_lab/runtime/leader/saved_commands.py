@@ -119,9 +119,7 @@ class _Decision:
         """Applies one saved command to the batch, after loading its run if need be."""
         if item.run not in self._loaded:
             self._loaded[item.run], _ = await self._journal.state(item.run)
-            await asyncio.to_thread(
-                self._shipping.know, self._loaded[item.run].policy, self._loaded[item.run].tool_policy
-            )
+            await asyncio.to_thread(self._shipping.know, *self._loaded[item.run].policies)
         message = item.message
         if isinstance(message, ms.Message):
             message = admit(message, item, self._batch.state(item.run), self._shipping, self._keys)

@@ -17,6 +17,7 @@ from contextlib import aclosing, contextmanager, suppress
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, StoreUnavailable
+from hexdag_lab.core.machine.events import AnyEvent, ProposalMade, RulesChanged
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.ports import Store
@@ -203,7 +204,7 @@ class FollowedRuns:
             except Damaged as damaged:
                 feed.begin(damaged.state, EventHistory(damaged.events))
                 raise
-        await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
+        await asyncio.to_thread(self._shipping.know, *state.policies)
         feed.show_log(await kept_log(self._store, run))
         feed.begin(state, past)
         _set(active, state.started and not state.resting)
@@ -211,8 +212,8 @@ class FollowedRuns:
         async with aclosing(self._journal.follow(run, state.seq)) as news:
             async for row in news:
                 state, events = folded(run, state, [row])
-                if state.seq == 1:
-                    await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
+                if state.seq == 1 or any(map(_brings_rules, events)):
+                    await asyncio.to_thread(self._shipping.know, *state.policies)
                 if state.resting:
                     feed.show_log(await kept_log(self._store, run))
                 feed.publish(state, events)
@@ -233,3 +234,7 @@ class FollowedRuns:
 
 def _set(event: asyncio.Event, holds: bool) -> None:
     (event.set if holds else event.clear)()
+
+
+def _brings_rules(event: AnyEvent) -> bool:
+    return isinstance(event, RulesChanged) or (isinstance(event, ProposalMade) and event.proposal.new_rules is not None)

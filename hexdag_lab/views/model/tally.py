@@ -68,6 +68,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "cancels the run": isinstance(proposal.steers, End),
         "lets agents run code without a sandbox": terms is not None and terms.sandbox is None,
         "repeats finished actions": change.repeats_actions,
+        "changes the rules": proposal.new_rules is not None,
         "raises a limit": proposal.raises is not None,
         "has code or values that cannot be shown": reviewed.diff.unseen,
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,

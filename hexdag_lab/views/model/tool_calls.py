@@ -260,6 +260,8 @@ def _advice(state: RunState, proposal: Proposal, viewer: str) -> str:
         return f"Your vote is advice: the decision is up to {needed.words()}."
     text = f"Your vote is advice: only {needed.words()} decides."
     owner = clean(state.owner, MAX_NAME)
+    if state.queue is not None:
+        return f"{text} {owner} can change that with lab.queue({state.run!r}).propose_rules(tool_policy=…)."
     if state.tool_policy not in (OwnerDecides(), solo()):
         return text
     return (

@@ -34,7 +34,7 @@ from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.policy import Deadline
+from hexdag_lab.core.votes.policy import Deadline, Electorate
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 DAG = graph("load > fit")
@@ -57,6 +57,8 @@ SENTENCES = [
     (ev.CaseReceived(1, 0.0, "T1", 0, "s1", "T2"), "case T1 received T2"),
     (ev.CaseReceived(1, 0.0, "T1", 0, "s1"), "case T1 goes on without a message"),
     (ev.RequestReplaced(1, 0.0, "solve", "t1", "t2"), "t2 replaces t1, because a new or edited message has come"),
+    (ev.RulesChanged(1, 0.0, "p1"), "the rules of p1 hold from now on"),
+    (ev.VoteHandedOver(1, 0.0, "t1", Electorate((), "ada", "ada", 0.0)), "t1 is voted on afresh, under the new rules"),
     (ev.ListenerLeft(1, 0.0, "T1", "s1"), ""),
     (ev.DeadlinesPassed(1, 0.0, 0.0), ""),
     (ev.LoadDue(1, 0.0, 2), "the workers may try again to load v2"),

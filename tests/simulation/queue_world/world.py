@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from fractions import Fraction
-from functools import partial
+from functools import cached_property, partial
 from itertools import pairwise
 from random import Random
 
@@ -16,15 +16,17 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.queues.archive import settled_cases
+from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.cases import NewCase, QueueTerms
 from hexdag_lab.core.runs.ratings import Rating
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides, Owners
 from hexdag_lab.serialization.values import encode
 from hexdag_lab.testing.actors import Actors
 from hexdag_lab.testing.audit import differences
 from hexdag_lab.testing.crowd import OWNER
-from hexdag_lab.testing.desk.people import DeskPeople
+from hexdag_lab.testing.desk.people import PEOPLE, TOOL_POLICIES, DeskPeople
 from hexdag_lab.testing.world import RUN, World
 from tests.simulation.queue_world.law import QueueLaw, require
 from tests.simulation.queue_world.law_of_tests import LawOfTests
@@ -34,6 +36,7 @@ KEYS = [f"T{number}" for number in range(6)]
 STAGES = ("triage", "solve", "reply")
 CHANGES = 4
 TESTED_CHANGES = 3
+RULE_CHANGES = 3
 BUSY_SECONDS = 100  #: in which people change things
 
 
@@ -66,6 +69,27 @@ class QueueActors(Actors):
         home.ask(lambda: start, lambda _: home.tell(home.pool.offer()))
         for act in [self._add] * 3 + [self._retry, self._cancel_case, self._pause, self._set_terms]:
             home.later(rng.uniform(1, BUSY_SECONDS), act)
+        if home.seed % 4 == 1:
+            for number in range(RULE_CHANGES):
+                home.later(self._rules_rng.uniform(1, BUSY_SECONDS), partial(self._change_rules, f"rules{number}"))
+
+    @cached_property
+    def _rules_rng(self):
+        return Random(f"{self.home.seed}/rules")
+
+    def _change_rules(self, id_):
+        """The ledger counts the yes of a reviewer only in a world that begins with a `tool_policy`."""
+        home = self.home
+        if not home.state.started:
+            return
+        policies = [OwnerDecides(), HumanApproval(), Owners({"*": PEOPLE})]
+        policies += filter(None, TOOL_POLICIES) if home.tool_policy else []
+        rules = NewRules(self._rules_rng.choice((None, OwnerDecides())), self._rules_rng.choice(policies))
+        change = Changeset.on(home.state.dag)
+        home.ask(
+            lambda: ms.Propose(home.now, id_, change, OWNER, "a holiday", steers=rules),
+            lambda _: home.post(ms.CastBallot(home.now, id_, OWNER, Choice.APPROVE, via="notebook")),
+        )
 
     def _draw_terms(self):
         return QueueTerms("tickets", concurrency=self._rng.choice((None, None, 1, 2, 4)))

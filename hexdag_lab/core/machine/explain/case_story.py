@@ -35,6 +35,8 @@ CaseEvent = (
     | ev.DeadlinesPassed
     | ev.ListenerLeft
     | ev.RequestReplaced
+    | ev.RulesChanged
+    | ev.VoteHandedOver
 )
 
 
@@ -73,6 +75,10 @@ def _about_message(event: CaseEvent) -> str:
             return f"case {event.key} received {event.message}"
         case ev.CaseReceived():
             return f"case {event.key} goes on without a message"
+        case ev.RulesChanged():
+            return f"the rules of {event.proposal} hold from now on"
+        case ev.VoteHandedOver():
+            return f"{event.proposal} is voted on afresh, under the new rules"
         case ev.RequestReplaced():
             return f"{event.other} replaces {event.proposal}, because {NEW_MESSAGE}"
     return ""

@@ -22,12 +22,20 @@ from .approvals import approval_alert
 from .case_report import CaseReport, case_report
 from .checklist import reason_of
 from .listeners import listening_alert
+from .new_rules import rules_alert
 from .repeat_alert import repeat_alert
 from .review import ObjectiveNote, objective_note
 from .standing import rival_notes, standing, thread_lines
+from .undoing import undo_alert
 
 #: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
-ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (approval_alert, listening_alert, repeat_alert)
+ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
+    approval_alert,
+    rules_alert,
+    undo_alert,
+    listening_alert,
+    repeat_alert,
+)
 
 
 @dataclass(frozen=True)

@@ -169,7 +169,10 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
         if cost is None:
             there = ", ".join(sorted(state.operations)[:8]) or "nothing"
             text = f"{name} is not an operation of the catalog, and {seat.id} may add nothing else; it has {there}"
-            found.append(Check("operation", False, text, name, "hx.Lab(catalog=hx.Catalog(…)) before the run starts"))
+            fix = "hx.Lab(catalog=hx.Catalog(…)) before the run starts"
+            if state.queue is not None:
+                fix = f"lab.queue({state.run!r}).propose_rules(catalog=hx.Catalog(…))"
+            found.append(Check("operation", False, text, name, fix))
         elif spec.cost < cost:
             text = f"{name} says that it costs {float(spec.cost):g}, and in the catalog it costs {float(cost):g}"
             found.append(Check("operation", False, text, name, "keep the catalog's cost"))

@@ -17,6 +17,7 @@ from hexdag_lab.core.votes.policies.people import needs_owner
 from hexdag_lab.core.votes.policy import Electorate, Verdict
 from hexdag_lab.core.votes.trust import Earned
 
+from .deciders import rule_keepers
 from .other_results import reverted
 from .outcomes import trust_now
 
@@ -28,7 +29,20 @@ def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
         seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
     )
     earned = trust_now(state).earned(seats) if state.policy.learns() else Earned()
-    return Electorate(seats, proposal.by, state.owner, proposal.at, additive=False, earned=earned)
+    changes = len(state.earlier_rules)
+    return Electorate(seats, proposal.by, state.owner, proposal.at, additive=False, earned=earned, rule_changes=changes)
+
+
+def electorate_of_rules(state: RunState, proposal: Proposal) -> Electorate:
+    """The voters on new rules: those on a change of every node. A person's proposal counts as their yes."""
+    keepers = rule_keepers(state)
+    electorate = replace(
+        plain_electorate(state, proposal),
+        touches=tuple(sorted(state.dag.nodes)),
+        changes_queue=True,
+        rule_keepers=() if proposal.by in keepers else keepers,
+    )
+    return _confirmed_by_owner(state, electorate)
 
 
 def electorate_of_increase(state: RunState, proposal: Proposal, cost: Fraction) -> Electorate:
@@ -71,7 +85,15 @@ def _for_queue(state: RunState, proposal: Proposal, electorate: Electorate) -> E
     electorate = replace(electorate, changes_queue=True)
     change = proposal.changeset
     is_rerun = not (change.nodes or change.edges or change.inputs or any(change.results.values()))
-    if proposal.by != state.owner or not needs_owner(state.policy) or is_rerun or _is_revert(state, proposal):
+    confirmed = _confirmed_by_owner(state, electorate)
+    if not confirmed.owner_confirms or is_rerun or _is_revert(state, proposal):
+        return electorate
+    return confirmed
+
+
+def _confirmed_by_owner(state: RunState, electorate: Electorate) -> Electorate:
+    """Make the owner a voter on their own proposal, if the policy would let it pass unseen."""
+    if electorate.proposer != state.owner or not needs_owner(state.policy):
         return electorate
     seats = sorted((*electorate.seats, state.seats[state.owner]), key=lambda seat: seat.id)
     return replace(electorate, seats=tuple(seats), owner_confirms=True)

@@ -12,6 +12,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.discussion.evolve_turns import without_failure
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import TERMINAL, Proposal, ProposalState
+from hexdag_lab.core.proposals.rules import ReplacedRules
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Ballot, Choice
 from hexdag_lab.core.votes.policies.people import deadline_of
 from hexdag_lab.core.votes.policies.tool_vote import ToolVote
@@ -73,7 +74,11 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
     """Another effect is another question: all ballots are cast again, and the deadline starts again."""
     old = state.proposals[e.proposal]
     electorate = old.electorate and _replace(
-        old.electorate, opened_at=e.at, cost=e.effect.cost, touches=e.changeset.touches
+        old.electorate,
+        opened_at=e.at,
+        cost=e.effect.cost,
+        touches=e.changeset.touches,
+        rule_changes=len(state.earlier_rules),
     )
     kept = tuple(ballot for ballot in old.ballots if e.asks and ballot.voter not in e.asks)
     voided = tuple(ballot.voter for ballot in old.ballots if ballot.present and ballot not in kept)
@@ -164,6 +169,35 @@ def tool_policy_set(state: RunState, e: ev.ToolPolicySet) -> RunState:
     )
 
 
+def rules_changed(state: RunState, e: ev.RulesChanged) -> RunState:
+    new = state.proposals[e.proposal].new_rules
+    assert new is not None
+    rules = state.rules.after(new)
+    tools = state.tools
+    if rules.tool_policy != state.tool_policy:  # an answer for all calls was given by an earlier decider
+        tools = tools._replace(vote=ToolVote(rules.tool_policy), done_for_all=FrozenDict())
+    return state._replace(
+        policy=rules.policy,
+        tools=tools,
+        operations=rules.operations,
+        catalog=state.catalog if new.operations is None else new.catalog,
+        earlier_rules=(*state.earlier_rules, ReplacedRules(state.rules, e.proposal, e.at, e.lost_say)),
+    )
+
+
+def vote_handed_over(state: RunState, e: ev.VoteHandedOver) -> RunState:
+    old = state.proposals[e.proposal]
+    voided = tuple(ballot.voter for ballot in old.ballots if ballot.present)
+    state = _with_proposal(state, old.id, electorate=e.electorate, ballots=(), voided=old.voided + voided)
+    if old.call is None:
+        return state
+    new = state.proposals[old.id]
+    state = state._replace(tools=state.tools.handed_over(old, new, e.at))
+    if deadline_of(state.policy_for(new), e.electorate) is None:
+        return state
+    return state._replace(timed=state.timed | {old.id})
+
+
 def _with_proposal(run: RunState, id_: str, /, **changes: Any) -> RunState:
     old = run.proposals[id_]
     changed: Proposal = _replace(old, **changes)
@@ -189,6 +223,8 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
     ev.ToolPolicySet: tool_policy_set,
+    ev.RulesChanged: rules_changed,
+    ev.VoteHandedOver: vote_handed_over,
     ev.CallReferred: referred,
     ev.ChangeReferred: referred,
     ev.RequestReplaced: request_replaced,

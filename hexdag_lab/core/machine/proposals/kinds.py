@@ -20,6 +20,7 @@ from hexdag_lab.core.machine.studies.opening import (
     study_terms_in,
 )
 from hexdag_lab.core.proposals.proposal import Check, Proposal, ProposalState
+from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.proposals.tool_call import ProposedCall
 from hexdag_lab.core.proposals.tool_changes import tool_changes
@@ -30,7 +31,8 @@ from hexdag_lab.core.votes.policy import Electorate
 
 from .apply_proposal import apply_change, reject_since_vote, relieve, voters, waiting
 from .checks import cap_checks, examine
-from .electorate import electorate_of_change, electorate_of_increase, plain_electorate
+from .deciders import rule_checks, say_changes, who_loses_a_say
+from .electorate import electorate_of_change, electorate_of_increase, electorate_of_rules, plain_electorate
 from .tool_voters import electorate_of_call
 
 
@@ -86,7 +88,7 @@ class _WithoutVersion(ProposalKind):
     @abstractmethod
     def carry_out(self, step: Step, by: str) -> None: ...
 
-    def check(self, state: RunState) -> Proposal:
+    def check(self, state: RunState) -> Proposal | None:
         return replace(self.proposal, checks=self.facts(state))
 
     def apply(self, step: Step, by: str) -> None:
@@ -162,6 +164,26 @@ class _StudyExtension(_OfStudy):
 
 
 @dataclass(frozen=True)
+class _RuleChange(_WithoutVersion):
+    new: NewRules
+
+    def facts(self, state: RunState) -> tuple[Check, ...]:
+        return rule_checks(state, self.new)
+
+    def check(self, state: RunState) -> Proposal | None:
+        return None if state.rules.after(self.new) == state.rules else super().check(state)
+
+    def electorate(self, state: RunState) -> Electorate:
+        return electorate_of_rules(state, self.proposal)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        state = step.state
+        losers = who_loses_a_say(say_changes(state, state.rules, state.rules.after(self.new)))
+        people = tuple(name for name in losers if name in state.seats and state.seats[name].human)
+        step.emit(ev.RulesChanged, proposal=self.proposal.id, lost_say=people)
+
+
+@dataclass(frozen=True)
 class _ToolUse(_WithoutVersion):
     call: ProposedCall
 
@@ -185,6 +207,8 @@ def rules_for(proposal: Proposal) -> ProposalKind:
             return _StudyOpening(proposal, terms)
         case Proposal(steers=StudyExtension() as extension):
             return _StudyExtension(proposal, extension)
+        case Proposal(steers=NewRules() as new):
+            return _RuleChange(proposal, new)
     return _GraphChange(proposal)
 
 

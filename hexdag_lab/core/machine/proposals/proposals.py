@@ -21,6 +21,7 @@ from hexdag_lab.core.machine.studies.opening import opened as opened_studies
 from hexdag_lab.core.machine.studies.opening import terms_of
 from hexdag_lab.core.machine.studies.requests import pass_on_review, proposals_of
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.rules import NewRules
 from hexdag_lab.core.proposals.steer import End, Move
 from hexdag_lab.core.proposals.tool_call import only_by_its_node, replaced_call
 from hexdag_lab.core.proposals.turn import AgentTurn
@@ -48,6 +49,7 @@ from .apply_proposal import (
     why_and_check,
 )
 from .checks import CHECKS, landing_check
+from .deciders import rule_checks
 from .electorate import may_join
 from .holding import note_answer
 from .kinds import checked, rules_for
@@ -74,7 +76,7 @@ def propose(step: Step, m: ms.Propose) -> None:
     if m.id in state.proposals:
         other = Refused(f"proposal {m.id} is another change", rule="id-taken", fix="choose another id")
         return step.reply(m.id if _is_said_again(m, state.proposals[m.id]) else other)
-    if state.finished or (isinstance(m.steers, Move | End) and state.resting):
+    if state.finished or (isinstance(m.steers, Move | End | NewRules) and state.resting):
         return step.reply(at_rest(state))
     version = state.version_of(m.changeset.base)
     refused = _unfit(state, m) if version is not None else _STALE
@@ -196,7 +198,16 @@ def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     if m.steers is not None and not (m.changeset.empty and m.raises is None):
         text = "one proposal cannot both steer a run and change its graph or budget"
         return Refused(text, rule="steer", fix="propose one after the other")
+    if isinstance(m.steers, NewRules):
+        return _unfit_rules(state, m.steers)
     return None if m.raises is None else _no_raise(state.budget or Budget(), m.raises, m.changeset.empty)
+
+
+def _unfit_rules(state: RunState, new: NewRules) -> Refused | None:
+    if state.queue is None:
+        return Refused("only the rules of a queue can change", rule="queue", fix="start another run with these rules")
+    broken = (Refused(check.message, rule=check.rule, fix=check.fix) for check in rule_checks(state, new))
+    return next(broken, None)
 
 
 def may_steer(state: RunState, by: str) -> NotAllowed | None:
@@ -373,8 +384,12 @@ def _barred_from_call(state: RunState, proposal: Proposal, m: ms.CastBallot) -> 
     fix = "leave the decision to a person"
     if m.by in callers_of(state, call):
         return NotAllowed(f"{m.by} acts for {call.node}, so may not vote on its call", rule="own-proposal", fix=fix)
-    if call.needs_person or not state.tools.vote.asks_agents:
+    is_voter = any(seat.id == m.by for seat in electorate.seats)  # also under rules that were replaced since
+    if call.needs_person or not (is_voter or state.tools.vote.asks_agents):
         return NotAllowed(f"only a person may decide {proposal.id}, not {m.by}", rule="person", fix=fix)
+    if not (is_voter or state.tools.vote.asks(m.by, call.node)):
+        text = f"{m.by} does not own {call.node}, so is not asked about its calls"
+        return NotAllowed(text, rule="not-decider", fix="leave the decision to its owners")
     if electorate.credit_key and m.by in proposal.cast():  # else it could take back a yes that is being checked
         return NotAllowed(f"{m.by} has answered on {proposal.id}, and cannot change that", rule="voted", fix=fix)
     return None

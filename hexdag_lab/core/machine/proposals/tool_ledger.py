@@ -90,6 +90,15 @@ class ToolLedger(NamedTuple):
         """A call keeps the rules under which it was opened, so that no advice turns into a decision."""
         return self.earlier_votes.get(proposal.id, self.vote)
 
+    def handed_over(self, old: Proposal, new: Proposal, at: float) -> ToolLedger:
+        """Return the ledger after an open call has got other voters. It moves no credit of its earlier ones."""
+        earlier_votes = FrozenDict({id_: vote for id_, vote in self.earlier_votes.items() if id_ != old.id})
+        ledger = self._replace(earlier_votes=earlier_votes)
+        account = self.accounts.get(_credit_key(old))
+        if account is not None and old.id in account.waiting:
+            ledger = ledger._with_account(_credit_key(old), account.with_review(old.id, "", at))
+        return ledger.with_call(new)._replace(opened=self.opened)
+
     def credit_for(self, proposal: Proposal) -> ToolCredit | None:
         """Return how the agents that vote on a call stand now; None if they earn nothing by it."""
         account = self.accounts.get(_credit_key(proposal))

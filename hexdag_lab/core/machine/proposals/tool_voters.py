@@ -37,6 +37,7 @@ def electorate_of_call(state: RunState, proposal: Proposal, call: ProposedCall) 
         needs_person=call.needs_person,
         credit_key=key,
         is_trusted=account is not None and account.current.is_trusted,
+        rule_changes=len(state.earlier_rules),
     )
 
 
@@ -45,7 +46,8 @@ def _voters(state: RunState, call: ProposedCall) -> tuple[Seat, ...]:
     if call.needs_person or not state.tools.vote.asks_agents:
         return tuple(seat for seat in members if seat.human)
     callers = callers_of(state, call)
-    return tuple(seat for seat in members if seat.human or seat.id not in callers)
+    asks = state.tools.vote.asks
+    return tuple(seat for seat in members if seat.human or (seat.id not in callers and asks(seat.id, call.node)))
 
 
 def people_who_decide_calls(state: RunState, node: str) -> set[str]:
@@ -116,7 +118,7 @@ def is_left_to_agents(state: RunState, proposal: Proposal) -> bool:
     electorate = proposal.electorate
     if electorate is None or not electorate.is_trusted:
         return False
-    needs = proposal.tally(state.tools.vote_on(proposal), state.at).needs
+    needs = proposal.tally(state.policy_for(proposal), state.at).needs
     return bool(needs) and not any(seat.human and seat.id in needs for seat in electorate.seats)
 
 

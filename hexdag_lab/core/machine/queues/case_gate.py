@@ -12,7 +12,7 @@ from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 def why_person_decides(state: RunState, proposal: Proposal) -> str:
     """Return what keeps agents from applying a change; "" if nothing does. A person's proposal counts as their vote."""
     proposer = state.seats.get(proposal.by)
-    if state.queue is None or (proposer is not None and proposer.human):
+    if state.queue is None or not proposal.changes_graph or (proposer is not None and proposer.human):
         return ""
     test = test_of(state, proposal.id)
     if test is not None and has_new_criteria(state, test):

@@ -117,7 +117,7 @@ class PersonForRisk(WrappingPolicy):
         if not _needs_person(electorate) or opinion.verdict is Verdict.NO:
             return opinion
         authors = (electorate.proposer, *electorate.authors)
-        people = tuple(s.id for s in electorate.seats if s.human and s.id not in authors)
+        people = electorate.rule_keepers or tuple(s.id for s in electorate.seats if s.human and s.id not in authors)
         if electorate.owner in people and needs_owner(self.policy):  # nobody else's yes would do, so no other no does
             people = (electorate.owner,)
         person = first_answer(ballots, people)
@@ -131,6 +131,8 @@ class PersonForRisk(WrappingPolicy):
             why = "it comes from a study"
         if electorate.fixes_file:
             why = "it changes a file"
+        if electorate.rule_keepers:
+            why = "it changes the rules"
         risk = f"{why}, {person.text}"
         if person.verdict is Verdict.YES:
             return joined(opinion.verdict, [opinion, person])
@@ -211,7 +213,7 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 
 
 def _needs_person(electorate: Electorate) -> bool:
-    if electorate.changes_queue and electorate.needs_person:
+    if electorate.rule_keepers or (electorate.changes_queue and electorate.needs_person):
         return True
     return bool(electorate.wakes or electorate.risky or electorate.measured or electorate.fixes_file)
 
@@ -259,7 +261,8 @@ class Owners(Policy):
     """Requires the approval of a node's owner for each proposal that adds, removes, changes or rewires it.
 
     The proposer counts as approving. If no node of a proposal has an owner, the policy has no opinion. A person then
-    decides the lab's or an agent's request for a higher budget, and anything else passes.
+    decides the lab's or an agent's request for a higher budget, and anything else passes. As a `tool_policy`, it gives
+    the calls of a node to that node's owners.
 
     Args:
         of: The owner of each node name or pattern; "owner" is the lab's owner. With several owners, one must approve.
@@ -290,6 +293,13 @@ class Owners(Policy):
         if pending := [o for o in opinions if o.verdict is Verdict.PENDING]:
             return joined(Verdict.PENDING, pending)
         return joined(Verdict.YES, opinions) if opinions else Opinion(Verdict.NONE, "")
+
+    def asks(self, agent: str, node: str) -> bool:
+        """Return whether an agent's ballot can count on a proposal that touches only this node.
+
+        :meta private:
+        """
+        return bool(self.more) or any(agent in who for pattern, who in self.of.items() if fnmatchcase(node, pattern))
 
     def _owned(self, electorate: Electorate) -> dict[str, tuple[str, ...]]:
         """Changed node -> the owners of whom one must approve, once for each distinct group of owners."""

@@ -7,7 +7,9 @@ from dataclasses import dataclass, replace
 from hexdag_lab.core.votes.ballot import OBJECTIONS, Choice
 from hexdag_lab.core.votes.policy import (
     Ballots,
+    Both,
     Deadline,
+    Either,
     Electorate,
     Opinion,
     Policy,
@@ -19,7 +21,7 @@ from hexdag_lab.core.votes.policy import (
 )
 
 from .earned_trust import EarnedTrust
-from .people import HumanApproval, OwnerDecides, PersonForRisk, first_answer, needs_owner
+from .people import HumanApproval, OwnerDecides, Owners, PersonForRisk, first_answer, needs_owner
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +43,10 @@ class ToolVote(WrappingPolicy):
     def asks_agents(self) -> bool:
         """Whether the ballot of an agent can matter. If not, no agent gets the arguments."""
         return not all(isinstance(rule, HumanApproval | OwnerDecides | Deadline) for rule in rules_in(self.policy))
+
+    def asks(self, agent: str, node: str) -> bool:
+        """Whether one agent's ballot can matter for the calls of a node."""
+        return self.asks_agents and _hears(self.policy, agent, node)
 
     @property
     def earned_trust(self) -> EarnedTrust | None:
@@ -118,6 +124,14 @@ class ToolVote(WrappingPolicy):
         if opinion.verdict is Verdict.PENDING:
             return waiting_for(opinion.needs, why)
         return opinion
+
+
+def _hears(policy: Policy, agent: str, node: str) -> bool:
+    if isinstance(policy, Both | Either):
+        return any(_hears(part, agent, node) for part in policy.parts)
+    if isinstance(policy, Owners):
+        return policy.asks(agent, node)
+    return not isinstance(policy, HumanApproval | OwnerDecides | Deadline)
 
 
 def _recast(ballots: Ballots, old: Choice, new: Choice) -> Ballots:

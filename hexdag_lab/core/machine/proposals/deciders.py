@@ -1,0 +1,122 @@
+"""Who has a say under some rules, and whether they leave a queue with anybody who decides.
+
+The policies themselves are asked, with made-up votes, so this holds for a user's own policy too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from fractions import Fraction
+from typing import Literal, NamedTuple
+
+from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Check
+from hexdag_lab.core.proposals.rules import NewRules, QueueRules
+from hexdag_lab.core.votes.agent import EXECUTOR, Role
+from hexdag_lab.core.votes.ballot import Ballot, Choice
+from hexdag_lab.core.votes.policies.people import OWNER, Owners
+from hexdag_lab.core.votes.policies.tool_vote import ToolVote
+from hexdag_lab.core.votes.policy import Electorate, Policy, Verdict, rules_in
+from hexdag_lab.core.votes.trust import Earned
+
+from .outcomes import trust_now
+
+HIGH_COST = Fraction(10**12)  #: of a made-up change, so that a rule for costly ones has an opinion
+MAX_NAMED = 6  #: members or nodes in a message
+
+_PASSES = (Verdict.YES, Verdict.NONE)
+
+
+class SayChange(NamedTuple):
+    """Those for whom the changes or the calls of some nodes wait, under the old rules and under the new ones."""
+
+    subject: Literal["changes", "calls"]
+    nodes: tuple[str, ...]
+    before: tuple[str, ...]
+    after: tuple[str, ...]
+
+
+def say_changes(state: RunState, old: QueueRules, new: QueueRules) -> list[SayChange]:
+    """Return where other members decide under the new rules. Nodes that fare alike share an entry."""
+    policies: dict[Literal["changes", "calls"], tuple[Policy, Policy]] = {
+        "calls": (ToolVote(old.tool_policy), ToolVote(new.tool_policy)),
+        "changes": (old.policy, new.policy),
+    }
+    found: list[SayChange] = []
+    for subject, (old_policy, new_policy) in policies.items():
+        groups: dict[tuple[tuple[str, ...], tuple[str, ...]], list[str]] = {}
+        for node in sorted(state.dag.nodes) if old_policy != new_policy else ():
+            before = _awaited(state, old_policy, (node,))
+            after = _awaited(state, new_policy, (node,))
+            if before != after:
+                groups.setdefault((before, after), []).append(node)
+        found += [SayChange(subject, tuple(nodes), *deciders) for deciders, nodes in groups.items()]
+    return found
+
+
+def who_loses_a_say(changes: list[SayChange]) -> tuple[str, ...]:
+    return tuple(sorted({name for change in changes for name in change.before if name not in change.after}))
+
+
+def rule_keepers(state: RunState) -> tuple[str, ...]:
+    """Return the owner and the people who decide calls. New rules need the yes of one of them."""
+    awaited = _awaited(state, state.tools.vote, tuple(sorted(state.dag.nodes)))
+    people = (name for name in awaited if name in state.seats and state.seats[name].human)
+    return tuple(sorted({state.owner, *people}))
+
+
+def absent_owners(state: RunState, policy: Policy) -> list[str]:
+    """Return the names in a policy's `Owners` that cannot vote in the queue, such as misspelt ones."""
+    rules = (rule for rule in rules_in(policy) if isinstance(rule, Owners))
+    named = {name for rule in rules for names in rule.of.values() for name in names}
+    return sorted(named - {OWNER, *_voters(state)})
+
+
+def rule_checks(state: RunState, new: NewRules) -> tuple[Check, ...]:
+    """Return the reasons why new rules would leave the queue without a decider."""
+    found: list[Check] = []
+    if new.policy is not None:
+        found += _check_policy(state, "policy", new.policy, proposers=_voters(state))
+    if new.tool_policy is not None:
+        found += _check_policy(state, "tool_policy", new.tool_policy, proposers=[EXECUTOR])
+    return tuple(found)
+
+
+def _check_policy(state: RunState, option: str, policy: Policy, *, proposers: list[str]) -> Iterator[Check]:
+    nodes = tuple(sorted(state.dag.nodes))
+    electorate = _electorate(state, policy, nodes)
+    if policy.evaluate({}, electorate, state.at).verdict in _PASSES:
+        text = f"the new {option} waits for nobody's vote on {listed(nodes, most=MAX_NAMED)}"
+        yield Check("no-decider", False, text, fix=f"name who decides, as in hx.Owners({{'*': {state.owner!r}}})")
+        return
+    refusal = ""
+    for proposer in proposers:
+        others = (name for name in _voters(state) if name != proposer)
+        approvals = {name: Ballot(Choice.APPROVE, voter=name, at=state.at) for name in others}
+        opinion = policy.evaluate(approvals, replace(electorate, proposer=proposer), state.at)
+        if opinion.verdict in _PASSES:
+            return
+        refusal = opinion.text
+    if absent := absent_owners(state, policy):
+        refusal = f"{listed(absent, most=MAX_NAMED)} cannot vote in this queue"
+    text = f"nobody could satisfy the new {option}, even if all voters approve: {refusal}"
+    voters = listed(_voters(state), most=MAX_NAMED)
+    fix = f"add its voters first, with lab.add_agent(hx.HumanAgent(NAME)); now only {voters} can vote"
+    yield Check("no-decider", False, text, fix=fix)
+
+
+def _voters(state: RunState) -> list[str]:
+    """The lab's own executor has a seat, but never casts a ballot."""
+    return sorted(name for name, seat in state.seats.items() if seat.role is not Role.OBSERVER and name != EXECUTOR)
+
+
+def _electorate(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> Electorate:
+    seats = tuple(state.seats[name] for name in _voters(state))
+    earned = trust_now(state).earned(seats) if policy.learns() else Earned()
+    return Electorate(seats, EXECUTOR, state.owner, state.at, HIGH_COST, additive=False, touches=nodes, earned=earned)
+
+
+def _awaited(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(sorted(policy.evaluate({}, _electorate(state, policy, nodes), state.at).needs))
