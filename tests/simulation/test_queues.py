@@ -31,6 +31,8 @@ def test_each_accepted_case_ends_on_its_version_and_no_request_is_dead():
     total = sum((outcome(seed).counts for seed in SEEDS), Counter())
     for what in ("RunAttached", "WorkerChanged", "VersionCommitted", "CaseRetried", "CallRefused", "CasesArchived"):
         assert total[what], what
+    for what in ("RulesChanged", "VoteHandedOver"):
+        assert total[what], what
     for state in ("done", "failed", "cancelled"):
         assert any(outcome(seed).state.queue.count(state) for seed in SEEDS), state
 
