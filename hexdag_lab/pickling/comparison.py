@@ -45,11 +45,12 @@ class Fact(NamedTuple):
     """What is known about the part at `path` of a global. It is stored with the code, and has no secret.
 
     "state" is a plain attribute of a global that is built again. `shown` is for messages, and `digest` is compared.
-    `source` is the environment variable that has a model's name or an address."""
+    `source` is the environment variable that has a model's name or an address. For "imported", it is a module: see
+    `module_addresses`."""
 
     variable: str
     path: str
-    kind: Literal["tool", "model", "address", "state"]
+    kind: Literal["tool", "model", "address", "state", "imported"]
     shown: str
     digest: str
     source: str = ""
@@ -215,7 +216,7 @@ def _setting_difference(fact: Fact, part: ObjectPart, shown: str) -> CopyDiffere
         return CopyDifference(f"it uses {shown} from the worker's {variable}, not {fact.shown}", is_fatal=False)
     if fact.kind == "address" and fact.source and not os.environ.get(fact.source):
         return CopyDifference(f"it uses {shown}, not {fact.shown}, as the worker lacks {fact.source}", is_fatal=False)
-    if fact.kind == "address" and not part.value:  # the client chooses its server on first use
+    if fact.kind == "address" and not str(part.value or ""):  # the client chooses its server on first use
         return None
     text = f"`{fact.path}` is {shown} there, not {fact.shown}"
     if fact.kind == "model" and (variable := _variable_behind_model(part.value, fact)):

@@ -52,21 +52,22 @@ from hexdag_lab.core.dag.code.identity.clients.libraries import (
     library_of,
 )
 from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
-from hexdag_lab.core.dag.code.identity.clients.unpicklable import is_instance
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS, is_instance
 from hexdag_lab.core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.live_objects import is_live
 from hexdag_lab.core.dag.code.identity.reading import Reading
-from hexdag_lab.core.dag.code.references import globals_of, is_own_code, module_of
+from hexdag_lab.core.dag.code.references import cells_of, globals_of, is_own_code, module_of
 from hexdag_lab.core.dag.code.signature.params import as_given, objects_in
 from hexdag_lab.core.dag.node import Node, NodeSpec
 from hexdag_lab.core.studies.node_prompts import NewTexts, replace_strings
 
-from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
+from . import clients, context_variables, encrypted_code, limiters, module_files, named_variables, sent_modules
 from .comparison import Fact, compare, facts_of
 from .conversations import count_messages
 from .global_objects import ObjectPart
 from .loop_connections import separate_by_loop
+from .module_addresses import addresses_in_modules
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
@@ -351,6 +352,7 @@ def unpack(
             f"the code of this node was packed by Python {python}, but this worker has {_PYTHON}; use the same minor "
             "version on both sides"
         )
+    loading: list[str] = []
     try:
         file, running = io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), sent_modules.current.get()
         modules = None
@@ -358,7 +360,8 @@ def unpack(
             modules = sent_modules.SentModules.of(running.scope, files)
         unpickler = Unpickler(file, scope=scope) if modules is None else _Unpickler(file, scope, modules)
         has_setup = data.startswith(_SETUP, len(_HEADER) + len(_PYTHON) + 1)
-        with clients.building(scope, None if modules is None else modules.builtins, has_setup=has_setup):
+        own_builtins = None if modules is None else modules.builtins
+        with clients.building(scope, own_builtins, has_setup=has_setup), named_variables.tracking(loading):
             if has_setup:
                 file.seek(len(_SETUP))
                 setup = unpickler.load()
@@ -372,10 +375,7 @@ def unpack(
     except clients.ClientNotBuilt:
         raise
     except Exception as error:  # unpickling imports modules and runs users' code
-        raise SchemaError(
-            f"the code of this node cannot be loaded on this worker ({type(error).__name__}: {error}); "
-            "install the packages that it imports on the worker, in the same versions"
-        ) from error
+        raise SchemaError(named_variables.describe_failure(error, loading)) from error
     if classes is not None:
         classes |= unpickler.made
     return found
@@ -416,12 +416,14 @@ class RunCode(NamedTuple):
     """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for.
 
     `stand_in` can set the environment variables that its model clients need and this process lacks. `warn` gets
-    each difference between the globals and their originals that does not fail the node."""
+    each difference between the globals and their originals that does not fail the node. `expect` gets the
+    addresses that the user's modules should have."""
 
     scope: str
     on_load: Callable[[LoadedCode, bytes], None]
     stand_in: Callable[[clients.ClientVariables], None] | None = None
     warn: Callable[[str], None] = lambda text: None
+    expect: Callable[[list[Fact]], None] = lambda facts: None
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -509,6 +511,8 @@ def _is_loaded_afresh(cached: LoadedCode, data: bytes) -> bool:
 
 
 def _compare_with_original(loaded: LoadedCode, facts: Sequence[Fact], run: RunCode) -> None:
+    run.expect([fact for fact in facts if fact.kind == "imported"])
+    facts = [fact for fact in facts if fact.kind != "imported"]
     if run.stand_in is not None:  # a sandbox gets no server
         facts = [fact for fact in facts if fact.kind != "address"]
     if facts:
@@ -542,7 +546,8 @@ class _Pickler(Pickler):
         self.has_objects = False  #: without any, the copy cannot differ
         self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
-        self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
+        self._variables: list[tuple[str, Any]] = []  # the globals and closure variables of the functions so far
+        self.local_names: dict[str, str] = {}  #: the closure variables, each with the function that uses it
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
@@ -579,8 +584,22 @@ class _Pickler(Pickler):
                 if module == module_of(obj):
                     slots["__globals__"].pop(name, None)
             slots["__globals__"].update(self.by_name.among(slots["__globals__"], obj.__globals__))
-            self._variables += slots["__globals__"].items()
-        return reduced
+            self._name_variables(obj, slots)
+        is_proxy = reduced is NotImplemented and _forwards_attributes(obj, self.dispatch_table)
+        return _reduced_with_plain_state(obj) if is_proxy else reduced
+
+    def _name_variables(self, fn: FunctionType, slots: dict[str, Any]) -> None:
+        """Note the variables of a function, so that an error can name the one that is being pickled or loaded."""
+        self._variables += slots["__globals__"].items()
+        if not is_own_code(fn):
+            return
+        closure = cells_of(fn)
+        self._variables += closure.items()
+        self.local_names |= dict.fromkeys(closure, fn.__name__)
+        slots["__globals__"] = {name: _named(name, value, value) for name, value in slots["__globals__"].items()}
+        if closure:
+            cells = zip(fn.__code__.co_freevars, slots["__closure__"], strict=True)
+            slots["__closure__"] = tuple(_named(name, closure.get(name), cell) for name, cell in cells)
 
     def _reduced_client(self, obj: Any) -> tuple[Any, ...] | None:
         """How to pickle a model client or its recipe; None for anything else."""
@@ -623,6 +642,30 @@ class _Pickler(Pickler):
 
         A class of stored code keeps its id, so that it stays one class when that code is packed again."""
         return id_ if "-" in id_ else id_ + _version_of(cls)
+
+
+def _named(name: str, value: Any, pickled: Any) -> Any:
+    """Return what is pickled for a variable. Helpers get no name, since a long chain of them would nest too deeply."""
+    is_helper = isinstance(value, Node) or (type(value) is FunctionType and _is_local(value))
+    return pickled if is_helper or type(value) in SCALARS else named_variables.NamedVariable(name, pickled)
+
+
+def _forwards_attributes(obj: Any, reducers: Collection[type]) -> bool:
+    """Whether pickle would ask an object's `__getattr__` for `__setstate__` while it is empty, which often recurses."""
+    cls: Any = type(obj)
+    if not hasattr(cls, "__getattr__") or hasattr(cls, "__setstate__") or cls in reducers:
+        return False
+    return is_instance(obj) and cls.__reduce_ex__ is object.__reduce_ex__ and cls.__reduce__ is object.__reduce__
+
+
+def _reduced_with_plain_state(obj: Any) -> Any:
+    make, arguments, state, *items = obj.__reduce_ex__(5)
+    return (make, arguments, state, *items, _set_attributes) if type(state) is dict else NotImplemented
+
+
+def _set_attributes(obj: Any, state: dict[str, Any]) -> None:
+    """Stored code names this."""
+    vars(obj).update(state)
 
 
 def _version_of(cls: type) -> str:
@@ -698,7 +741,7 @@ def _pickled(
             pickler.dump(value)
         except Exception as error:  # pickling runs users' code
             if pickler.refused is not None:
-                raise _RefusedClient(_refusal(pickler.refused, pickler.culprit)) from error
+                raise _RefusedClient(_refusal(pickler.refused, pickler)) from error
             if name := pickler.culprit():
                 raise PicklingError(f"{error} in the variable `{name}`") from error
             raise
@@ -714,11 +757,11 @@ def _pickled(
         walk = _finished_walk((value, pickler.rebuilt), reading)
         about_clients = _appendix(json.dumps(find_traits(walk, files)._asdict()).encode(), _TRAITS)
         about_clients += _appendix(_variables_for(walk) if has_clients else b"", _VARIABLES)
-    facts = b""
+    rows = addresses_in_modules(files, setup)
     if pickler.has_objects:
         rebuilt = {id(recipe.client) for recipe in pickler.rebuilt}
-        rows = facts_of(value, setup, partial(_is_copied, modules, reading.left_out, pickler.by_name.ids), rebuilt)
-        facts = _appendix(json.dumps(rows).encode() if rows else b"", _FACTS)
+        rows += facts_of(value, setup, partial(_is_copied, modules, reading.left_out, pickler.by_name.ids), rebuilt)
+    facts = _appendix(json.dumps(rows).encode() if rows else b"", _FACTS)
     return buffer.getvalue() + facts + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
@@ -746,17 +789,28 @@ def _refuse_patched_tool(files: Mapping[str, module_files.ModuleFile], imported:
         )
 
 
-def _refusal(client: Unbuildable, culprit: Callable[[], str]) -> str:
+def _refusal(client: Unbuildable, pickler: _Pickler) -> str:
     if not client.is_client:
         text = f"`{client.name}` cannot be pickled, and cannot be made again there, because {client.reason}"
         return f"{text}; {advise_setup(client.name)}"
-    if client.reason == NO_VARIABLE and (holder := culprit()):  # the user may never have written the client's class
-        text = f"`{holder}` holds a model client ({client.name}) that cannot be made again there"
-        return f"{text}; make it inside the function, or {advise_setup(holder)}"
+    if client.reason == NO_VARIABLE:  # then `client.name` is a class, which the user may never have written
+        return _refusal_of_holder(pickler.culprit(), client.name, pickler.local_names)
     return (
         f"the model client `{client.name}` cannot be made again there, because {client.reason}; move all that makes "
         f"it into a module and import it from there, or make it inside the function, or {advise_setup(client.name)}"
     )
+
+
+def _refusal_of_holder(holder: str, client_class: str, local_names: Mapping[str, str]) -> str:
+    if not holder:
+        text = f"it uses a model client ({client_class}) that no global variable holds"
+        return f"{text}; make it inside the function, or assign it to a variable at the top level, and use that"
+    text = f"`{holder}` holds a model client ({client_class}) that cannot be made again there"
+    if holder not in local_names:
+        return f"{text}; make it inside the function, or {advise_setup(holder)}"
+    user = local_names[holder]
+    fix = f"make `{holder}` inside `{user}`, or at the top level of the notebook or script"
+    return f"{text}, because it is a local variable of the function around `{user}`; {fix}"
 
 
 def _variables_for(walk: FullDigest) -> bytes:

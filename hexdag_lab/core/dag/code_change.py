@@ -16,6 +16,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
+from .code.source.cell_order import same_but_for_order
 from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
@@ -27,8 +28,9 @@ from .structure.entry import existing_nodes
 def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
     """Whether a node of a stored graph is what `live` defines, compared under the scheme that made `stored`.
 
-    Approved code that was pulled into the file counts as the same: see `same_source`."""
-    if stored.digest == live.digest or same_source(stored, live):
+    Approved code that was pulled into the file counts as the same: see `same_source`. So does code whose cells
+    ran in another order."""
+    if stored.digest == live.digest or same_source(stored, live) or same_but_for_order(stored, live):
         return True
     if stored.code.own:
         return False

@@ -1,6 +1,8 @@
-"""Recognizes a stored node of a queue, although the caches and counters of the user's modules have changed since.
+"""Recognizes a stored node of a queue, although its code has been tried or its cells have run again since.
 
-A node's digest covers those. So the cell also keeps a *bare* digest, without them, for each node that it has stored.
+A node's digest covers the caches and counters of the user's modules, the threads in a graph's saver, and the order of
+the statements that make a client. So the cell also keeps a *bare* digest, without them, for each node that it has
+stored. That of release 0.8 leaves out only the first. Where the two differ, both are kept, with a space between them.
 """
 
 from __future__ import annotations
@@ -11,22 +13,34 @@ from types import ModuleType
 from typing import Any
 
 from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
+from hexdag_lab.core.dag.code.identity.clients.libraries import is_saver
+from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.clients.unordered import unordered_digest
 from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource
 from hexdag_lab.core.dag.code.identity.full_digest import IMPORT, FullDigest
 from hexdag_lab.core.dag.code.identity.reading import Reading
-from hexdag_lab.core.dag.code.lookups import Lookups
+from hexdag_lab.core.dag.code.lookups import Lookups, lookups_in
 from hexdag_lab.core.dag.code.signature.callback import Callback
+from hexdag_lab.core.dag.code.source.cell_order import same_but_for_order
 from hexdag_lab.core.dag.code.source.text_nodes import is_text
+from hexdag_lab.core.dag.code.syntax import parsed
 from hexdag_lab.core.dag.code_change import same_node
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import CALLBACKS, NodeSpec
 from hexdag_lab.pickling.settings.caches import ModuleCaches
 from hexdag_lab.pickling.ship import own_modules
 
+_THREADS = frozenset({"storage", "writes", "blobs", "stack"})  #: the attributes that hold a saver's content
+
 
 class _BareDigest(FullDigest):
+    """Leaves out caches and counters."""
+
+    skips_reruns = False
+
     def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches) -> None:
-        super().__init__(function, Reading(assigned_globals(spec.setup and spec.setup.fn)), spec.data)
+        reading = Reading(assigned_globals(spec.setup and spec.setup.fn), skips_reruns=self.skips_reruns)
+        super().__init__(function, reading, spec.data)
         self._caches = caches
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
@@ -61,19 +75,51 @@ class _BareDigest(FullDigest):
         return name in self._caches.names_in(str(scope.get("__name__")))
 
 
+class _UnorderedDigest(_BareDigest):
+    """Also leaves out the threads of savers, and the order in which cells ran."""
+
+    skips_reruns = True
+
+    def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches) -> None:
+        super().__init__(function, spec, caches)
+        self._recipes: dict[tuple[bytes, ...], ClientRecipe] = {}
+
+    def refer(self, value: Any) -> bytes:
+        if isinstance(value, ClientRecipe):  # a client whose cell has run again has two equal recipes
+            value = self._recipes.setdefault(tuple(self.describe_recipe(value)), value)
+        return super().refer(value)
+
+    def describe_recipe(self, recipe: ClientRecipe) -> list[bytes]:
+        variables = [variable for variable in recipe.variables if variable.name not in recipe.key_variables]
+        variables.sort(key=lambda variable: variable.name)
+        values = dict.fromkeys(name.encode() + b" " + self.refer(value) for name, value in variables)
+        imported = self.reached_by_imports(lookups_in(parsed("\n".join(recipe.statements))), recipe.package)
+        return [recipe.result.encode(), unordered_digest(recipe.statements), *values, *self.refer_all(imported)]
+
+    def describe_instance(self, value: Any) -> list[bytes]:
+        if not is_saver(value):
+            return super().describe_instance(value)
+        settings = {name: part for name, part in vars(value).items() if name not in _THREADS}
+        return [b"saver", self.refer(type(value)), *self.refer_all(settings)]
+
+
 def bare_digests(dag: Dag) -> dict[str, str]:
     """Return the bare digests of a live graph by the names of its nodes."""
     caches = ModuleCaches(own_modules())
-    return {name: _bare_digest(spec, caches) for name, spec in dag.nodes.items()}
+    bare = {}
+    for name, spec in dag.nodes.items():
+        digests = (_bare_digest(spec, caches, walk) for walk in (_BareDigest, _UnorderedDigest))
+        bare[name] = " ".join(dict.fromkeys(digests))
+    return bare
 
 
-def _bare_digest(spec: NodeSpec, caches: ModuleCaches) -> str:
+def _bare_digest(spec: NodeSpec, caches: ModuleCaches, walk: type[_BareDigest]) -> str:
     parts: dict[str, Any] = {}
     if spec.fn is not None and spec.version is None and not is_text(spec):
-        parts["code"] = replace(spec.code, digest=_BareDigest(spec.fn, spec, caches).digest())
+        parts["code"] = replace(spec.code, digest=walk(spec.fn, spec, caches).digest())
     for name in CALLBACKS:
         if (callback := getattr(spec, name)) and callback.fn is not None:
-            code = replace(callback.code, digest=_BareDigest(callback.fn, spec, caches).digest())
+            code = replace(callback.code, digest=walk(callback.fn, spec, caches).digest())
             parts[name] = Callback(code, callback.fn)
     return spec.but(**parts).digest.hex()
 
@@ -83,9 +129,13 @@ def with_stored_nodes(dag: Dag, bare: Mapping[str, str], stored: Iterable[Dag], 
     matches: dict[str, NodeSpec] = {}
     for graph in stored:
         for name in graph.nodes.keys() & dag.nodes.keys():
-            if same_node(graph.nodes[name], dag.nodes[name]):
-                matches.setdefault(name, dag.nodes[name])
-            elif known.get(graph.nodes[name].digest.hex()) == bare[name]:
-                matches.setdefault(name, graph.nodes[name])
+            old, live = graph.nodes[name], dag.nodes[name]
+            digests = known.get(old.digest.hex(), "").split()
+            is_of_old_release = len(digests) < len(bare[name].split())
+            has_its_digest = not set(digests).isdisjoint(bare[name].split())
+            if same_node(old, live):
+                matches.setdefault(name, live)
+            elif has_its_digest or (is_of_old_release and same_but_for_order(old, live, ignores_savers=True)):
+                matches.setdefault(name, old)
     entries = [(matches.get(name, entry.spec), entry.wires) for name, entry in dag.entries.items()]
     return Dag.from_entries(entries, dag.version)

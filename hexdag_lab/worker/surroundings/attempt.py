@@ -19,6 +19,7 @@ from hexdag_lab.core.machine.messages import Failed, Message, Succeeded
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.pickling import module_files
+from hexdag_lab.pickling.module_addresses import AddressWatch
 from hexdag_lab.pickling.ship import LoadedCode, RunCode, load, modules_in, run_code
 from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import AttemptOutcome, WorkerServices, execute
@@ -55,6 +56,8 @@ def execute_watched(
     An attempt of a notebook that is alone leaves no changed globals to the next one."""
     draws = DrawWatch(alone and not joins)
     variables = VariableWatch()
+    addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
+    compare_and_send = partial(_compare_and_send, addresses, send)
 
     def watch(loaded: LoadedCode, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, is_searched=b"andom" in data))
@@ -75,24 +78,29 @@ def execute_watched(
                 send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and world.seat is not None and world.seat.warning:
             send(RunNotice(f"{task.label} was blocked", world.seat.warning))
-        send(message)
+        compare_and_send(message)
 
     if task.is_in_test:  # so that it changes none of the globals that real cases have
         scope = f"{scope} in tests"
-    token = run_code.set(RunCode(scope, watch, warn=warn_user))
+    token = run_code.set(RunCode(scope, watch, warn=warn_user, expect=addresses.expect))
     try:
         with notices_to(send):
             if task.is_in_test:
                 attempt = partial(walk, task) if task.stages else partial(execute, task, code, upstream)
                 return DryJob(task, send, world).run(attempt)
             if task.stages:
-                return walk(task, send, world)
+                return walk(task, compare_and_send, world)
             return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)
         if world.seat is not None:
             world.seat.habits = CodeHabits  # an open connection may keep the seat, and must not keep the code
         variables.end()
+
+
+def _compare_and_send(addresses: AddressWatch, send: SendMessage, message: Message) -> None:
+    addresses.compare()  # a node may import a module inside its function
+    send(message)
 
 
 def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: bytes) -> Iterator[RunNotice]:

@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.identity.function_code import defaults_in
 from hexdag_lab.core.dag.code.secrets import masked, masked_code
 from hexdag_lab.core.dag.code.source.capture import SECRET, source_of_node
+from hexdag_lab.core.dag.code.source.cell_order import reordered_clients
 from hexdag_lab.core.dag.code.source.definitions import Definition, GlobalName, NodeSource, file_text
 from hexdag_lab.core.dag.code.source.literals import Literals, node_options
 from hexdag_lab.core.dag.code.source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
@@ -38,6 +39,7 @@ from hexdag_lab.core.dag.wiring import MANY, Wire
 from .changed_values import changed_values, is_in_edit, is_named, unexplained_names, value_lines
 from .exported_clients import is_client, runnable_text
 from .hidden import HIDDEN, NOTHING_HIDDEN, HiddenCode
+from .long_texts import with_texts_on_lines
 from .unmoved import in_new_order
 
 FunctionText = Callable[[NodeSpec], str]
@@ -193,6 +195,8 @@ class Differ:
         old_source, new_source = self._sources(old, new)
         after = _by_place(new_source)
         before = in_new_order(_by_place(old_source), after)
+        reordered = reordered_clients(old_source, new_source) if old_source and new_source else set()
+        before |= {place: part for place, part in after.items() if part.name in reordered and place in before}
         is_same_text = before == after
         old_lines = self._settings(old, old_source, new, with_wires=is_same_text)
         new_lines = self._settings(new, new_source, old, with_wires=is_same_text)
@@ -203,7 +207,7 @@ class Differ:
             old_values, new_values = _lines_on_values(old.spec, new.spec, old_source, new_source)
             old_call = "\n".join(filter(None, [*old_values, old_call]))
             new_call = "\n".join(filter(None, [*new_values, *self._changed_secrets(old.spec, new.spec), new_call]))
-            explained = _clients_with_shown_edit(before, after)
+            explained = _clients_with_shown_edit(before, after) | reordered
             hidden = [used for used in changed if used.rpartition(".")[2] not in explained]
             after = {place: _marked(part, before.get(place), hidden) for place, part in after.items()}
         if old_source is not None:
@@ -222,7 +226,19 @@ class Differ:
         if (old is None) != (new is None) and not (old_text or new_text):  # an earlier section has shown its function
             old_text, new_text = (f"# The node {name}." if entry else "" for entry in (old, new))
         self.section(name, old_text, new_text, whole=old is None or new is None)
+        set_by_main = {place for source in (old_source, new_source) if source for place in source.set_by_main}
+        self._add_values_set_by_main(before, after, set_by_main)
         self._add_other_modules(before, after)
+
+    def _add_values_set_by_main(
+        self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition], places: set[GlobalName]
+    ) -> None:
+        """Move each of these values of other modules into a diff of its own, lest it look like an edit of the file."""
+        for place in sorted(places & after.keys()):
+            old, new = (
+                _module_text({place: side.pop(place)}, place[0]) if place in side else "" for side in (before, after)
+            )
+            self.section(f"{'.'.join(place)} (set in the notebook or script)", old, new, whole=False)
 
     def _add_other_modules(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
         """Add a diff for each module that a node uses, other than that of its function."""
@@ -402,7 +418,13 @@ def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
 def _module_text(definitions: dict[GlobalName, Definition], module: str) -> str:
     """Return the text of those definitions that are in a module. A client is code, lest its edit look harmless."""
     parts = (part for (home, _), part in definitions.items() if home == module)
-    return file_text(part._replace(text=runnable_text(part) or part.text) for part in parts)
+    return file_text(part._replace(text=_shown_text(part)) for part in parts)
+
+
+def _shown_text(part: Definition) -> str:
+    if not is_client(part):
+        return part.text
+    return with_texts_on_lines(runnable_text(part)) or part.text
 
 
 def _joined(code: str, settings: str) -> str:

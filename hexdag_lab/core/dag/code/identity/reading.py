@@ -46,12 +46,14 @@ class Reading:
 
     Attributes:
         left_out: The globals that a node's `setup=` assigns, by module and name. They are neither hashed nor sent.
+        skips_reruns: Whether recipes leave out each definition that was only run again. Stored digests have some.
         is_whole: For the values that were searched, whether all their content can be hashed.
         picklable: The objects of libraries for language models that are no clients, and their parts.
     """
 
-    def __init__(self, left_out: frozenset[tuple[str, str]] = frozenset()) -> None:
+    def __init__(self, left_out: frozenset[tuple[str, str]] = frozenset(), *, skips_reruns: bool = False) -> None:
         self.left_out = left_out
+        self.skips_reruns = skips_reruns
         self.picklable: dict[int, Any] = {}
         self.is_whole: dict[int, tuple[Any, bool]] = {}
         self._plain: dict[int, tuple[Any, Plain | None]] = {}

@@ -26,7 +26,9 @@ from hexdag_lab.core.base.secrets import HIDDEN, MIN_KNOWN_LENGTH
 from hexdag_lab.core.base.typed import Typed
 from hexdag_lab.core.dag.code.identity.assigned_globals import assigned_globals
 from hexdag_lab.core.dag.code.identity.clients.finding import recipe_of
+from hexdag_lab.core.dag.code.identity.clients.history import StatementHistory
 from hexdag_lab.core.dag.code.identity.clients.recipe import ClientRecipe
+from hexdag_lab.core.dag.code.identity.clients.unpicklable import SCALARS
 from hexdag_lab.core.dag.code.identity.content_digest import scope_of
 from hexdag_lab.core.dag.code.identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from hexdag_lab.core.dag.code.identity.full_digest import IMPORT, FullDigest, is_notebook_open
@@ -42,6 +44,7 @@ from hexdag_lab.core.dag.code.secrets import is_secret, masked, masked_code
 from hexdag_lab.core.dag.code.signature.params import objects_in
 from hexdag_lab.core.dag.code.syntax import (
     Function,
+    attribute_chain,
     first_line,
     is_node,
     lines_of_node_decorators,
@@ -110,6 +113,7 @@ def _source_of(spec: NodeSpec) -> NodeSource:
         options=tuple((name, option.text) for name, option in options.items()),
         uses=tuple(dict.fromkeys(used_by_settings)),
         held=tuple(capture.held_by(definitions)),
+        set_by_main=tuple(capture.set_by_main(definitions)),
     )
 
 
@@ -188,6 +192,20 @@ class Capture:
             is_partly_shown = part.lacks and not part.lacks.startswith(MODEL_CLIENT)
             if (is_code or is_partly_shown) and part.place in self._values:
                 yield from held_values(part.name, self._values[part.place], self)
+
+    def set_by_main(self, definitions: Iterable[Definition]) -> list[GlobalName]:
+        """Return the places of those values in other modules that the notebook or script has assigned or changed."""
+        places = [part.place for part in definitions if part.kind in ("constant", "data") and part.module != "__main__"]
+        if not places:
+            return []
+        names = _globals_of("__main__")
+        statements = StatementHistory(names).statements
+        targets = [target for statement in statements for target in statement.changes]
+        assigned = {_place_assigned(target, names) for target in targets}
+        # `agent.instructions = …` also reaches each module that has imported `agent`.
+        changed = [_globals_of(module).get(name) for module, name in assigned]
+        objects = {id(value) for value in changed if type(value) not in SCALARS}
+        return [place for place in places if place in assigned or id(self._values.get(place)) in objects]
 
     def is_defined(self, name: str, value: Any) -> bool:
         if id(value) in self._defined_code:
@@ -543,6 +561,19 @@ class Capture:
             yield place
 
 
+def _place_assigned(target: ast.expr, names: Mapping[str, Any]) -> GlobalName:
+    """Return ("shop", "agent") for `shop.agent.tools[0]` in the notebook or script, whose globals are `names`."""
+    while isinstance(target, ast.Attribute | ast.Subscript) and not attribute_chain(target):
+        target = target.value
+    module = "__main__"
+    for name in attribute_chain(target):
+        value = names.get(name)
+        if type(value) is not ModuleType:
+            return module, name
+        module, names = value.__name__, vars(value)
+    return module, ""
+
+
 def _library_import(module: str, name: str, origin: GlobalName) -> Definition:
     """Return the import of a library or of its member. It refers to no other definition, since a library has none."""
     return import_of(module, name, origin)._replace(uses=(), origin=None)
@@ -573,7 +604,7 @@ def _longest_submodule(path: Sequence[str]) -> str | None:
     return None
 
 
-def _globals_of(module: str) -> Mapping[str, Any]:
+def _globals_of(module: str) -> dict[str, Any]:
     """Return the globals of a module; none if it is not loaded."""
     return vars(sys.modules[module]) if module in sys.modules else {}
 

@@ -84,6 +84,7 @@ class NodeSource(NamedTuple):
         uses: The definitions that `options` and the classes of its parameters need.
         held: The values that its definitions hold but do not show. Only diffs use them.
         tools: The marked tools that its functions reached when it was shipped. Earlier releases stored none.
+        set_by_main: The variables of other modules that the notebook or script has assigned or changed. For diffs.
     """
 
     module: str
@@ -93,6 +94,7 @@ class NodeSource(NamedTuple):
     uses: tuple[GlobalName, ...] = ()
     held: tuple[HeldValue, ...] = ()
     tools: tuple[ToolMark, ...] = ()
+    set_by_main: tuple[GlobalName, ...] = ()
 
 
 def import_of(module: str, name: str, origin: GlobalName) -> Definition:
@@ -154,8 +156,10 @@ class SourceTable:
         for source in self._sources:
             indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
             row = [source.module, source.call, indexes, source.options, source.uses]
-            if source.held or source.tools:  # last, since stores before format 21 have neither
+            if source.held or source.tools or source.set_by_main:  # last, since stores before format 21 have neither
                 row += [list(map(list, source.held)), list(map(list, source.tools))]
+            if source.set_by_main:  # since format 22
+                row.append(source.set_by_main)
             node_rows.append(row)
         definition_rows = [list(definition) for definition in index_of]
         return {"sources": {"definitions": definition_rows, "nodes": node_rows}}
@@ -172,7 +176,7 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
 def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> NodeSource:
     """Decodes a stored `NodeSource`, whose row refers to the shared `definitions` by index."""
     module, call, indexes, options, uses, *more = row
-    held, tools = more or ((), ())
+    held, tools, set_by_main, *_ = *more, (), (), ()
     return NodeSource(
         module=str(module),
         call=str(call),
@@ -181,6 +185,7 @@ def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> N
         uses=_pairs(uses),
         held=tuple(HeldValue(*map(str, value)) for value in held),
         tools=tuple(ToolMark(str(name), str(rule), str(code), tuple(reads)) for name, rule, code, reads in tools),
+        set_by_main=_pairs(set_by_main),
     )
 
 

@@ -347,7 +347,7 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     may_be_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name or has_other_names
     if is_text(live) or not (may_be_pulled_or_renamed or stored.code.has_new_prompt):
         return False
-    if not _same_apart_from_code(stored, live):
+    if not same_apart_from_code(stored, live):
         return False
     old, new = _code(stored), _code(live)
     if old is None or new is None or not _same_call(stored, old, live, new):
@@ -365,7 +365,7 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     return _adds_nothing(old, new, known_same) and _loses_nothing(old, new)
 
 
-def _same_apart_from_code(stored: NodeSpec, live: NodeSpec) -> bool:
+def same_apart_from_code(stored: NodeSpec, live: NodeSpec) -> bool:
     """Return whether two nodes have the same name and options, and the same values wherever the live node has one."""
     try:
         params = {name: value for name, value in own_params(stored).items() if name in live.params}
@@ -514,20 +514,21 @@ def _same_function(old: NodeCode, new: NodeCode) -> bool:
     return bool(old.function.name) and not new.function.lacks and old.function.identity == new.function.identity
 
 
-def _source(spec: NodeSpec) -> NodeSource | None:
+def source_of_spec(spec: NodeSpec) -> NodeSource | None:
+    """Return the source of a stored or a live node; None if it was stored without one."""
     is_stored = spec.blob or is_text(spec) or spec.fn is None
     return full_source(spec) if is_stored else source_of_node(spec)
 
 
 def _objects(spec: NodeSpec) -> set[tuple[str, str]]:
     """Return the name and the text of each global that a node's source has only in part, such as an agent."""
-    parts = source.definitions if (source := _source(spec)) else ()
+    parts = source.definitions if (source := source_of_spec(spec)) else ()
     return {(part.name, part.text) for part in parts if part.kind == "data"}
 
 
 def _code(spec: NodeSpec) -> NodeCode | None:
     """Return the pieces of a stored or a live node; None if it has no valid source."""
-    source = _source(spec)
+    source = source_of_spec(spec)
     try:
         return None if source is None else code_in(source)
     except SyntaxError:  # the text of a catalog's `python_source` is not checked before it runs

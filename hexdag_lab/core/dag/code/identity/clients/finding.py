@@ -74,7 +74,7 @@ def recipe_in_module(value: Any, reading: Reading, copied: Collection[str]) -> F
 
 
 def _finder_for(reading: Reading) -> _ClientFinder:
-    return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder(reading.left_out))
+    return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder(reading.left_out, reading.skips_reruns))
 
 
 def variable_of(value: Any) -> str:
@@ -92,8 +92,9 @@ class _ClientFinder:
     for a *holder*: a vector store, a graph with a saver, or another library's agent with a client inside. Last
     comes the strict recipe, for any other global that cannot be pickled."""
 
-    def __init__(self, left_out: Collection[tuple[str, str]]) -> None:
+    def __init__(self, left_out: Collection[tuple[str, str]], skips_reruns: bool) -> None:
         self._left_out = left_out
+        self._skips_reruns = skips_reruns
         self._others: dict[int, tuple[Any, FoundObjects]] = {}
         self._strict_recipes: dict[str, Recipes] = {}  # by module
         self._clients: dict[int, tuple[Any, FoundObjects]] = {}
@@ -247,7 +248,7 @@ class _ClientFinder:
     def _recipes_of(self, names: dict[str, Any]) -> Recipes:
         if id(names) not in self._recipes:
             left_out = {name for module, name in self._left_out if module == names.get("__name__")}
-            self._recipes[id(names)] = Recipes(StatementHistory(names), left_out)
+            self._recipes[id(names)] = Recipes(StatementHistory(names, skips_reruns=self._skips_reruns), left_out)
         return self._recipes[id(names)]
 
     def _check_other_modules(self, home: _Place, places: list[_Place]) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from types import ModuleType
 from typing import Any
 
 from hexdag_lab.core.base.thread_frames import innermost_frames, stack_from
@@ -122,8 +123,9 @@ class StatementHistory:
         running: The statement that is running now, if any. Only the functions that it has called have had an effect.
     """
 
-    def __init__(self, names: dict[str, Any]) -> None:
+    def __init__(self, names: dict[str, Any], *, skips_reruns: bool = False) -> None:
         self.names = names
+        self._skips_reruns = skips_reruns  # see `Reading`
         self.module = str(names.get("__name__"))
         self.statements: list[PastStatement] = []
         self.running: PastStatement | None = None
@@ -149,7 +151,13 @@ class StatementHistory:
         self.statements.append(statement)
         for name in statement.binds:
             self._bindings[name].append(index)
-        self._last_touched.update(dict.fromkeys(statement.binds | statement.changed_names, index))
+        self._last_touched.update(dict.fromkeys(statement.binds | self._changed_by(statement), index))
+
+    def _changed_by(self, statement: PastStatement) -> frozenset[str]:
+        """Return the names whose values a statement changes. For stored digests, `@hx.tool` changes `hx`."""
+        if not self._skips_reruns:
+            return statement.changed_names
+        return frozenset(name for name in statement.changed_names if type(self.names.get(name)) is not ModuleType)
 
     def _is_idle_repeat(self, statement: PastStatement) -> bool:
         """Return whether a statement defines again what is defined already, as when a cell is run twice."""
@@ -161,7 +169,9 @@ class StatementHistory:
         if earlier is None or self.statements[earlier].text != statement.text or self.statements[earlier].is_doubtful:
             return False
         # A second `@agent.tool` or `count += 1` has an effect of its own.
-        has_effect = name in statement.reads or (isinstance(statement.tree, Function) and bool(statement.changes))
+        has_effect = name in statement.reads or (
+            isinstance(statement.tree, Function) and bool(self._changed_by(statement))
+        )
         return not has_effect and all(self._last_touched.get(read, -1) < earlier for read in statement.reads)
 
     def _overrides_cells(self, statement: PastStatement) -> bool:

@@ -176,6 +176,11 @@ def is_memory(value: Any) -> bool:
     return bool(library_of(value)) and (name == "FAISS" or bool(_STATEFUL.fullmatch(name)))
 
 
+def is_saver(value: Any) -> bool:
+    """Return whether a value is a memory with the threads of a graph, which each call of the graph fills."""
+    return is_memory(value) and type(value).__name__.endswith("Saver")
+
+
 def memories_in(client: Any) -> Iterator[tuple[str, Any]]:
     """Yield each memory in the attributes of a client with its path, such as ".checkpointer"."""
     seen = {id(client)}
