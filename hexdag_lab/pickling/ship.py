@@ -67,7 +67,7 @@ from .comparison import Fact, compare, facts_of
 from .conversations import count_messages
 from .global_objects import ObjectPart
 from .loop_connections import separate_by_loop
-from .module_addresses import addresses_in_modules
+from .module_addresses import AddressWatch, addresses_in_modules
 from .node_setup import Supervise, advise_setup, declare_globals, run_setup
 from .patched_tools import find_patched
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
@@ -416,14 +416,14 @@ class RunCode(NamedTuple):
     """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for.
 
     `stand_in` can set the environment variables that its model clients need and this process lacks. `warn` gets
-    each difference between the globals and their originals that does not fail the node. `expect` gets the
-    addresses that the user's modules should have."""
+    each difference between the globals and their originals that does not fail the node. `addresses` gets
+    those that the user's modules should have."""
 
     scope: str
     on_load: Callable[[LoadedCode, bytes], None]
     stand_in: Callable[[clients.ClientVariables], None] | None = None
     warn: Callable[[str], None] = lambda text: None
-    expect: Callable[[list[Fact]], None] = lambda facts: None
+    addresses: AddressWatch | None = None
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -511,7 +511,8 @@ def _is_loaded_afresh(cached: LoadedCode, data: bytes) -> bool:
 
 
 def _compare_with_original(loaded: LoadedCode, facts: Sequence[Fact], run: RunCode) -> None:
-    run.expect([fact for fact in facts if fact.kind == "imported"])
+    if run.addresses is not None:
+        run.addresses.expect(fact for fact in facts if fact.kind == "imported")
     facts = [fact for fact in facts if fact.kind != "imported"]
     if run.stand_in is not None:  # a sandbox gets no server
         facts = [fact for fact in facts if fact.kind != "address"]

@@ -94,7 +94,8 @@ if __name__ == "__main__":
                 warnings.simplefilter("always")
                 desk = lab.queue(node.name, hx.Dag.of(node))
                 desk.add({"T1": 1})
-                print(desk.wait(120)[node.name], [str(one.message)[:4] for one in caught if one.category is UserWarning])
+                results = desk.wait(120)[node.name]
+                print(results, [str(one.message)[:4] for one in caught if one.category is UserWarning])
 """
 
 

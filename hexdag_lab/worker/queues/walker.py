@@ -21,6 +21,7 @@ from hexdag_lab.core.runs.cases import CaseLeases, StageEnd, WalkerReport
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.shards import MAX_ASKING, ItemLease
 from hexdag_lab.core.runs.steps import Wake
+from hexdag_lab.pickling.ship import run_code
 from hexdag_lab.support.step_handles import StepTracker, WaitReason
 from hexdag_lab.worker.context import SendMessage
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, call_in_time
@@ -100,6 +101,7 @@ class CaseWalker:
         self._is_needed_elsewhere = self._is_over = False
         self._first_lease_at: float | None = None
         self._error: BaseException | None = None
+        self._addresses = run.addresses if (run := run_code.get()) else None
         self._lock = threading.Lock()
 
     # -- on the loop
@@ -153,6 +155,8 @@ class CaseWalker:
 
     def _report_end(self, end: StageEnd) -> None:
         """Queues a stage's end for the next report, which waits a moment for the first step of the next stage."""
+        if self._addresses is not None:
+            self._addresses.compare()  # the stage may have imported a module
         with self._lock:
             if not self._ends:
                 self._loop.call_later(GATHER, self._calls.wake)

@@ -57,7 +57,6 @@ def execute_watched(
     draws = DrawWatch(alone and not joins)
     variables = VariableWatch()
     addresses = AddressWatch(lambda text: send(RunNotice(text, text)))
-    compare_and_send = partial(_compare_and_send, addresses, send)
 
     def watch(loaded: LoadedCode, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, is_searched=b"andom" in data))
@@ -78,29 +77,25 @@ def execute_watched(
                 send(change_notice(task.node, task.label, name))
         elif type(message) is Failed and world.seat is not None and world.seat.warning:
             send(RunNotice(f"{task.label} was blocked", world.seat.warning))
-        compare_and_send(message)
+        addresses.compare()  # a node may import a module inside its function
+        send(message)
 
     if task.is_in_test:  # so that it changes none of the globals that real cases have
         scope = f"{scope} in tests"
-    token = run_code.set(RunCode(scope, watch, warn=warn_user, expect=addresses.expect))
+    token = run_code.set(RunCode(scope, watch, warn=warn_user, addresses=addresses))
     try:
         with notices_to(send):
             if task.is_in_test:
                 attempt = partial(walk, task) if task.stages else partial(execute, task, code, upstream)
                 return DryJob(task, send, world).run(attempt)
             if task.stages:
-                return walk(task, compare_and_send, world)
+                return walk(task, send, world)
             return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)
         if world.seat is not None:
             world.seat.habits = CodeHabits  # an open connection may keep the seat, and must not keep the code
         variables.end()
-
-
-def _compare_and_send(addresses: AddressWatch, send: SendMessage, message: Message) -> None:
-    addresses.compare()  # a node may import a module inside its function
-    send(message)
 
 
 def _missing_setups(wanted: Surroundings, node: str, loaded: LoadedCode, data: bytes) -> Iterator[RunNotice]:
