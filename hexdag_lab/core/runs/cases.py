@@ -115,6 +115,50 @@ class Listener:
 
 
 @wide
+class CaseFacts(NamedTuple):
+    """What has happened to a case in all its passes. They follow from the journal, and no page of the archive has them.
+
+    Attributes:
+        version: The one on which it first began; 0 until then.
+        has_failed: Whether it ever has. `has_own_failure` leaves out the errors of a model's provider.
+        fails_test: Whether it fails a test that calls no model. `fails_judge` is for the others.
+        is_overruled: Whether a person has rejected or corrected one of its calls.
+        had_person: Whether a person has voted on one of its calls, answered its question, or retried it.
+        seconds: How long it has run, without the present spell, which began at `running_since`.
+        waits: The start and the end of each time in which it has waited for people, in order and without overlaps.
+    """
+
+    version: int = 0
+    has_failed: bool = False
+    has_own_failure: bool = False
+    fails_test: bool = False
+    fails_judge: bool = False
+    is_overruled: bool = False
+    is_rated_bad: bool = False
+    had_person: bool = False
+    seconds: float = 0.0
+    running_since: float = 0.0
+    waits: tuple[tuple[float, float], ...] = ()
+
+    @property
+    def went_wrong(self) -> bool:
+        return self.has_own_failure or self.fails_test or self.is_overruled
+
+    @property
+    def waited(self) -> float:
+        return sum((end - start for start, end in self.waits), 0.0)
+
+    def with_wait(self, start: float, end: float) -> CaseFacts:
+        """Add a wait that has just ended. Requests that were open side by side count once."""
+        earlier = tuple(wait for wait in self.waits if wait[1] < start)
+        start = min([start, *(began for began, _ in self.waits[len(earlier) :])])
+        return self._replace(waits=(*earlier, (start, max(start, end))))
+
+
+NO_FACTS = CaseFacts()
+
+
+@wide
 class CaseRecord(NamedTuple):
     """The row of one case.
 
@@ -175,6 +219,16 @@ class CaseRecord(NamedTuple):
     receives: tuple[Receive, ...] = ()
     listeners: tuple[Listener, ...] = ()
     estimated: int = 0
+    facts: CaseFacts = NO_FACTS
+
+    def moved_to(self, state: CaseState, at: float) -> CaseRecord:
+        """Return the row in another state. The clock of its work goes only while it is running."""
+        facts = self.facts
+        if self.state == "running":
+            facts = facts._replace(seconds=facts.seconds + max(0.0, at - facts.running_since), running_since=0.0)
+        if state == "running":
+            facts = facts._replace(running_since=at)
+        return self._replace(state=state, facts=facts)
 
     def is_same_record(self, offered: NewCase) -> bool:
         return bool(self.text_digest) and self.text_digest == offered.text_digest
@@ -182,6 +236,16 @@ class CaseRecord(NamedTuple):
     @property
     def is_open(self) -> bool:
         return self.state in OPEN_STATES
+
+    @property
+    def has_ended_once(self) -> bool:
+        """Whether it has run and ended. A retry does not undo a failure, and a received message has never run."""
+        return self.facts.has_failed or (bool(self.facts.version) and not self.is_open)
+
+    @property
+    def is_automatic(self) -> bool:
+        """Whether it has run, and is done without any person."""
+        return self.state == "done" and bool(self.facts.version) and not self.facts.had_person
 
     @property
     def is_in_line(self) -> bool:

@@ -51,7 +51,7 @@ def whole_row(row: CaseRecord, read: ReadBatch) -> CaseRecord:
     if row.page is None:
         return row
     stored: CaseRecord = _read_part(row, "row", read)
-    return stored._replace(has_changed=row.has_changed)  # a key can be flagged at any time
+    return stored._replace(has_changed=row.has_changed, facts=row.facts)  # these change at any time
 
 
 def steps_in_page(row: CaseRecord, read: ReadBatch) -> tuple[StepEntry, ...]:

@@ -19,7 +19,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry, RecordedAnswer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
-from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.cases import NO_FACTS, CaseRecord
 from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.core.runs.value import ValueRef
 
@@ -53,6 +53,7 @@ PageEntry = dict[str, str]
 
 
 def page_entry(case: WholeCase) -> PageEntry:
+    case = case._replace(row=case.row._replace(facts=NO_FACTS))  # the small row has them, and they still change
     return {name: dumps(part).decode() for name, part in case._asdict().items()}
 
 

@@ -13,12 +13,13 @@ from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallReceipt
-from hexdag_lab.core.runs.ratings import CheckColumn
+from hexdag_lab.core.runs.ratings import FAILED, CheckColumn
 from hexdag_lab.core.runs.run import backoff
 from hexdag_lab.core.runs.steps import StepPlace
 
 from . import outages
 from .archive import cases_archived
+from .evolve_facts import after_failure, is_person, question_answered, request_decided, with_test_results
 from .evolve_groups import GROUPS, without_silences
 from .evolve_polls import poll_requested, poll_started
 from .state import LoadFailure, QueueState, Walker
@@ -77,9 +78,9 @@ def _cases_leased(state: RunState, e: ev.CasesLeased) -> RunState:
     state = state._replace(queue=outages.after_lease(queue_of(state), e.keys))
     rows = []
     for case in map(queue_of(state).cases.__getitem__, e.keys):
-        case = case._replace(
-            state="running", version=e.version, walker=e.fence, leases=case.leases + 1, began_at=case.began_at or e.at
-        )
+        if not case.facts.version:
+            case = case._replace(began_at=e.at, facts=case.facts._replace(version=e.version))
+        case = case.moved_to("running", e.at)._replace(version=e.version, walker=e.fence, leases=case.leases + 1)
         rows.append(_at_next_stage(state, case._replace(listeners=())))  # its new pass calls `receive` again
     return _with_cases(state, rows)
 
@@ -87,8 +88,8 @@ def _cases_leased(state: RunState, e: ev.CasesLeased) -> RunState:
 def _cases_moved(state: RunState, e: ev.CasesMoved) -> RunState:
     if e.state in ("asking", "listening"):
         state = state._replace(queue=outages.after_asking(queue_of(state), e.keys))
-    cases = map(queue_of(state).cases.__getitem__, e.keys)
-    return _with_cases(state, [case._replace(state=e.state, walker=0 if e.returned else case.walker) for case in cases])
+    cases = (queue_of(state).cases[key].moved_to(e.state, e.at) for key in e.keys)
+    return _with_cases(state, [case._replace(walker=0) if e.returned else case for case in cases])
 
 
 def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
@@ -103,8 +104,10 @@ def _stage_ended(state: RunState, e: ev.StageEnded) -> RunState:
 
 def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     """Records how a case has ended, and updates the queue's circuit breaker and its recent costs."""
-    case = queue_of(state).cases[e.key]
-    case = case._replace(state=e.state, stage=e.stage, failure=e.failure, walker=0, ended_at=e.at, listeners=())
+    case = queue_of(state).cases[e.key].moved_to(e.state, e.at)
+    case = case._replace(stage=e.stage, failure=e.failure, walker=0, ended_at=e.at, listeners=())
+    if e.state == "failed":
+        case = case._replace(facts=after_failure(state, case))
     queue = outages.after_end(queue_of(state), case)
     if e.state == "done" and case.unread_messages and not case.has_changed:
         case = case._replace(has_changed=True)
@@ -117,6 +120,8 @@ def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
 def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
     case = queue_of(state).cases[e.key]
     results = FrozenDict({stage: case.results[stage] for stage in e.keeps})
+    if case.state != "listening" and is_person(state, e.by):  # to move a listener is no help with that case
+        case = case._replace(facts=case.facts._replace(had_person=True))
     case = case._replace(state="waiting", version=0, stage="", failure=None, ended_at=0.0, losses=0)
     if case.receives:
         case = case._replace(walker=0, listeners=(), receives=without_silences(case, e.forgets))
@@ -126,6 +131,9 @@ def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
 def _case_rated(state: RunState, e: ev.CaseRated) -> RunState:
     queue = queue_of(state)
     queue = queue._replace(ratings=queue.ratings.update({e.key: e.rating}))
+    if (case := queue.case(e.key)) is not None:
+        is_bad = e.rating is not None and e.rating.value == "bad"
+        queue = queue.with_facts(case, case.facts._replace(is_rated_bad=is_bad))
     return signature_used(state._replace(queue=queue), e.by, e.proof)
 
 
@@ -134,13 +142,19 @@ def _checks_set(state: RunState, e: ev.ChecksSet) -> RunState:
     known = {(column.test.name, column.test.digest): column for column in queue.tests}
     new = (CheckColumn(test, done_before=queue.count("done")) for test in e.tests)
     columns = (known.get((column.test.name, column.test.digest), column)._replace(test=column.test) for column in new)
-    return state._replace(queue=queue._replace(tests=tuple(columns)))
+    had_failed = {number for column in queue.tests for number in column.numbers_with(FAILED)}
+    return state._replace(queue=with_test_results(queue._replace(tests=tuple(columns)), had_failed))
 
 
 def _cases_checked(state: RunState, e: ev.CasesChecked) -> RunState:
     queue = queue_of(state)
-    columns = (each.with_checks(dict(e.checks)) if each.test.name == e.test else each for each in queue.tests)
-    return state._replace(queue=queue._replace(tests=tuple(columns)))
+    columns = [each.with_checks(dict(e.checks)) if each.test.name == e.test else each for each in queue.tests]
+    changed = set[int]()
+    for old, new in zip(queue.tests, columns, strict=True):
+        changed.update(number for number, _ in e.checks if FAILED in (old.mark_of(number), new.mark_of(number)))
+        if new.is_judge != old.is_judge:  # it has called a model for the first time
+            changed.update(new.numbers_with(FAILED))
+    return state._replace(queue=with_test_results(queue._replace(tests=tuple(columns)), changed))
 
 
 def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
@@ -154,16 +168,16 @@ def _walker_changed(state: RunState, e: ev.WalkerChanged) -> RunState:
         case "loaded" | "closing":
             queue = queue.with_walker(walker._replace(at_once=e.at_once, is_closing=e.change == "closing"))
         case _:
-            queue = _without_walker(queue, walker, is_lost=e.change == "lost")
+            queue = _without_walker(queue, walker, e.at, is_lost=e.change == "lost")
             queue = queue._replace(full_at=e.at if e.change == "no_room" else None)
     return state._replace(queue=_with_load_result(queue, e))
 
 
-def _without_walker(queue: QueueState, walker: Walker, *, is_lost: bool = False) -> QueueState:
+def _without_walker(queue: QueueState, walker: Walker, at: float, *, is_lost: bool = False) -> QueueState:
     rows = []
     for case in map(queue.cases.__getitem__, sorted(walker.cases)):
         if case.state == "running":  # an asking one keeps its request, and cannot have killed the worker
-            case = case._replace(state="waiting", losses=case.losses + is_lost)
+            case = case.moved_to("waiting", at)._replace(losses=case.losses + is_lost)
         rows.append(case._replace(walker=0))
     return queue._replace(walkers=queue.walkers.without({str(walker.fence)})).with_cases(rows)
 
@@ -216,7 +230,7 @@ def _without_walkers(before: RunState, state: RunState, e: ev.Event) -> RunState
     """Forgets all walkers and load failures, because a new leader has another pool."""
     queue = queue_of(state)
     for walker in queue.walkers.values():
-        queue = _without_walker(queue, walker)
+        queue = _without_walker(queue, walker, before.at)  # the time without a leader is no work
     return state._replace(queue=queue._replace(full_at=None, unloadable=FrozenDict()))
 
 
@@ -239,9 +253,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.Event) -> RunSta
 
 
 def _with_row(state: RunState, case: CaseRecord) -> RunState:
-    """Replaces a case's row without updating any count or list, for a change that affects none."""
-    queue = queue_of(state)
-    return state._replace(queue=queue._replace(cases=queue.cases.set(case.key, case)))
+    return state._replace(queue=queue_of(state).with_row(case))
 
 
 def _step_reached(before: RunState, state: RunState, e: ev.StepReached) -> RunState:
@@ -298,6 +310,12 @@ QUEUE_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.PoolOffered: _pool_changed,
     ev.WorkerChanged: _pool_changed,
     ev.StepReached: _step_reached,
+    ev.ProposalApplied: request_decided,
+    ev.ProposalRejected: request_decided,
+    ev.ProposalExpired: request_decided,
+    ev.ProposalWithdrawn: request_decided,
+    ev.ProposalSuperseded: request_decided,
+    ev.QuestionAnswered: question_answered,
     ev.ModelCalled: lambda before, state, e: _follow_calls(before, state, [e.call.id]),
     ev.AgentCalled: lambda before, state, e: _follow_calls(before, state, [receipt_of(e).id]),
     ev.CallsReserved: lambda before, state, e: _follow_calls(before, state, e.released),

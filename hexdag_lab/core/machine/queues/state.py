@@ -13,9 +13,11 @@ from hexdag_lab.core.base.persistent.heap import Heap, pop, push
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
-from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
+from hexdag_lab.core.runs.cases import CaseFacts, CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.ratings import CheckColumn, Rating
 from hexdag_lab.core.runs.run import Failure
+
+from .sums import CaseSums, periods_of
 
 KEYS_PER_PAGE = 1024  #: a new case copies only the last page
 MIN_POLL_GAP = 1.0  #: seconds after a poll before a deadline starts another, so that many do not flood the source
@@ -110,6 +112,7 @@ class QueueState(NamedTuple):
         latest: By group, the key of its newest case.
         deadlines: The cases that listen, by the deadlines of their listeners. Only its first entry is sure to hold.
         holding: The keys of the failed cases that are in a group, and so hold it.
+        sums: Of the ended cases, by the version and by the day on which they first began: see `periods_of`.
     """
 
     terms: QueueTerms
@@ -139,6 +142,7 @@ class QueueState(NamedTuple):
     deadlines: Heap = None
     holding: frozenset[str] = frozenset()
     returned: FrozenDict[tuple[tuple[int, str], ...]] = FrozenDict()
+    sums: LayeredMap[CaseSums] = LayeredMap({})
 
     @property
     def total(self) -> int:
@@ -203,6 +207,10 @@ class QueueState(NamedTuple):
         """Return the row of a case, which may be a small one."""
         return self.cases.get(key) or self.archived.get(key)
 
+    def row(self, key: str) -> CaseRecord:
+        """Like `case`, for a key that is known."""
+        return self.cases.get(key) or self.archived[key]
+
     def under_shorter_key(self, offered: NewCase) -> CaseRecord | None:
         """Return the case "T1" for a new "T1/2" with the same record."""
         parts = offered.key.split("/")
@@ -238,11 +246,35 @@ class QueueState(NamedTuple):
         pages = (last[start : start + KEYS_PER_PAGE] for start in range(0, len(last) + 1, KEYS_PER_PAGE))
         return self._replace(arrivals=(*self.arrivals[:-1], *pages))
 
+    def with_facts(self, case: CaseRecord, facts: CaseFacts) -> QueueState:
+        """Return the state in which a case, archived or not, has other facts."""
+        return self if facts == case.facts else self.with_row(case._replace(facts=facts))
+
+    def with_row(self, case: CaseRecord) -> QueueState:
+        """Replace the row of a case, archived or not, after a change that affects no index but the `sums`."""
+        queue = self._with_sums(self.row(case.key), case)
+        if case.page is not None:
+            return queue._replace(archived=self.archived.set(case.key, case))
+        return queue._replace(cases=self.cases.set(case.key, case))
+
+    def _with_sums(self, old: CaseRecord, new: CaseRecord) -> QueueState:
+        if not (old.has_ended_once or new.has_ended_once):
+            return self
+        changed = {}
+        for period in periods_of(new):
+            sums = self.sums.get(period) or CaseSums()
+            if old.has_ended_once:
+                sums = sums.plus(old, -1)
+            if new.has_ended_once:
+                sums = sums.plus(new, 1)
+            changed[period] = sums
+        return self._replace(sums=self.sums.update(changed))
+
     def with_cases(self, cases: Iterable[CaseRecord]) -> QueueState:
         """Return the state with these cases added or replaced.
 
-        Four indexes are updated with the table, so that no decision has to scan it: the `counts` by state and stage,
-        the cases that each walker holds, and the waiting cases that have not begun (`fresh`) or have (`resumed`)."""
+        Indexes are updated with the table, so that no decision has to scan it: the `counts` by state and stage, the
+        `sums`, the cases that each walker holds, and the waiting ones that have not begun (`fresh`) or have."""
         rows = {case.key: case for case in cases}
         queue = self
         if self.terms.group:
@@ -257,7 +289,7 @@ class QueueState(NamedTuple):
             counts.update(_counted_as(case))
             if old is not None:
                 counts.subtract(_counted_as(old))
-                queue = queue._with_holder(old, case)
+                queue = queue._with_holder(old, case)._with_sums(old, case)
             if _is_fresh(case) and not _is_fresh(old):
                 fresh.append(((case.number,), key))
             for listener in case.listeners:
