@@ -75,7 +75,7 @@ if TYPE_CHECKING:
     from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
     from .scores.score import Score, score
-    from .worker import Note, Rejected, RunContext, context, question, tool
+    from .worker import Note, Rejected, RunContext, context, question, speaker, tool
 
 __version__ = "0.8.0"
 
@@ -167,6 +167,7 @@ __all__ = [
     "python_source",
     "question",
     "score",
+    "speaker",
     "tool",
 ]  # fmt: skip
 
@@ -212,7 +213,7 @@ _NAMES = {
     ".judge.built_in_agents.feature_finder.agent": "FeatureFinder",
     ".judge.built_in_agents.prompt_writer.agent": "PromptWriter",
     ".judge.built_in_agents.tuner.agent": "Tuner",
-    ".worker": "Note Rejected RunContext context question tool",
+    ".worker": "Note Rejected RunContext context question speaker tool",
     ".scores.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}

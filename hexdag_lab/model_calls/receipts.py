@@ -11,7 +11,8 @@ from hashlib import sha256
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.secrets import masked_known
+from hexdag_lab.core.base.safe_text import clean
+from hexdag_lab.core.base.secrets import masked_known, masked_text, secrets_among
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.model_calls import FREE, CallIntent, CallReceipt, ModelRoute, Models
 
@@ -23,10 +24,19 @@ from .request import ModelRequest
 
 BYTES_IN_TOKEN = 4  #: in usual text
 MAX_NAME = 200  #: characters of a model's name in the journal
+MAX_SPEAKER = 60  #: and of an agent's
 
 
 def name_for_journal(name: str, request: ModelRequest) -> str:
     return encodable(shortened(masked_known(name, request.secrets), MAX_NAME))
+
+
+def speaker_for_journal(name: str, secrets: Iterable[str] = ()) -> str:
+    """Return an agent's name in one short line, without these secrets or those of the environment."""
+    if not name:
+        return ""
+    known = [*secrets, *secrets_among(os.environ)]
+    return encodable(clean(masked_text(masked_known(name, known)), MAX_SPEAKER))
 
 
 def reservation_for(request: ModelRequest, models: Models) -> Fraction | None:

@@ -13,11 +13,14 @@ from types import ModuleType
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar, runtime_checkable
 from weakref import WeakKeyDictionary
 
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.support.import_hooks import on_import
 
 from .event_stream import EVENT_STREAM, frames_of, is_stored_form
 from .request import ModelRequest
 from .response import ResponseReader
+from .speakers import running_agent
 
 T = TypeVar("T")
 
@@ -122,14 +125,19 @@ def done_future(value: T) -> Future[T]:
 
 
 class _Scope(NamedTuple):
-    """Whom some code works for. `steps` belongs to the worker, and has the node or the item."""
+    """Whom some code works for. `steps` belongs to the worker, and has the node or the item.
+
+    A thread or a job keeps the `speaker` that its starter was given, and a job also that one's `agent`."""
 
     recorder: Recorder | None = None
     steps: object = None
+    speaker: str = ""
+    agent: str = ""
 
 
 _NO_SCOPE = _Scope()
 _current = ContextVar[_Scope]("hexdag_lab_scope")
+_speaker = ContextVar("hexdag_lab_speaker", default="")
 _of_threads = WeakKeyDictionary[threading.Thread, _Scope]()
 
 
@@ -143,6 +151,43 @@ def current_recorder() -> Recorder | None:
 
 def current_steps() -> object:
     return _current_scope().steps
+
+
+@contextmanager
+def speaker(name: str) -> Iterator[None]:
+    """Name the agent that makes the model calls and tool calls of a `with` block, and of its tasks and threads.
+
+    The agents of most frameworks need none, since the lab shows their own names. This one takes their place. A name is
+    only shown: it decides nothing, and a call under another name is replayed all the same. Outside a node it does
+    nothing.
+
+    Raises:
+        SchemaError: If the name is not a text, or is empty.
+
+    Example:
+        >>> with hx.speaker("billing"):
+        ...     answer = client.chat.completions.create(model="gpt-4o", messages=messages)
+    """
+    if not isinstance(name, str) or not name.strip():
+        raise SchemaError(f'hx.speaker takes a name, as in `with hx.speaker("billing"):`, not {brief(name)}')
+    token = _speaker.set("" if _current_scope() == _NO_SCOPE else name)
+    try:
+        yield
+    finally:
+        _speaker.reset(token)
+
+
+def current_speaker() -> str:
+    """Return the name of the agent that the calling code works for; empty if none is known."""
+    return _given_speaker() or running_agent() or _of_threads.get(threading.current_thread(), _NO_SCOPE).agent
+
+
+def _given_speaker() -> str:
+    return _speaker.get() or _of_threads.get(threading.current_thread(), _NO_SCOPE).speaker
+
+
+def _scope_of_job() -> _Scope:
+    return _current_scope()._replace(speaker=_given_speaker(), agent=current_speaker())
 
 
 @contextmanager
@@ -189,13 +234,14 @@ def follow_threads() -> None:
     @wraps(start)
     def start_in_scope(self: threading.Thread) -> None:
         if (scope := _current_scope()) != _NO_SCOPE:
-            _of_threads[self] = scope
+            _of_threads[self] = scope._replace(speaker=_given_speaker(), agent="")  # it may outlive that agent
         start(self)
 
     @wraps(submit)
     def submit_in_scope(self: ThreadPoolExecutor, fn: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
-        if (scope := _current_scope()) == _NO_SCOPE:
+        if _current_scope() == _NO_SCOPE:
             return submit(self, fn, *args, **kwargs)
+        scope = _scope_of_job()
         with detached():
             return submit(self, _run_job, scope, fn, *args, **kwargs)
 
@@ -210,7 +256,7 @@ def _follow_thread_pool(module: ModuleType) -> None:
     def following(method: Callable[..., T]) -> Callable[..., T]:
         @wraps(method)
         def submit_in_scope(self: object, func: Callable[..., Any], *args: Any, **kwargs: Any) -> T:
-            return method(self, partial(_run_job, _current_scope(), func), *args, **kwargs)
+            return method(self, partial(_run_job, _scope_of_job(), func), *args, **kwargs)
 
         return submit_in_scope
 
@@ -222,7 +268,7 @@ def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) 
     thread = threading.current_thread()
     _of_threads[thread] = scope  # the job may switch to an empty context
     try:
-        with in_scope(*scope):
+        with in_scope(scope.recorder, scope.steps):
             return fn(*args, **kwargs)
     finally:
         _of_threads.pop(thread, None)

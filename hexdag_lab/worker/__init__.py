@@ -7,6 +7,8 @@ pyproject.toml lists the layers.
 Begin with `execute`.
 """
 
+from hexdag_lab.model_calls.recorder import speaker
+
 from .context import Note, RunContext, context
 from .execute import AttemptOutcome, execute
 from .question_node import question
@@ -15,4 +17,4 @@ from .steps.tool import tool
 
 Outcome = AttemptOutcome  # its released name
 
-__all__ = ["Note", "Outcome", "Rejected", "RunContext", "context", "execute", "question", "tool"]
+__all__ = ["Note", "Outcome", "Rejected", "RunContext", "context", "execute", "question", "speaker", "tool"]

@@ -170,5 +170,5 @@ def test_equal_calls_keep_their_own_results_in_a_trimmed_history(id_):
 def test_a_handoff_is_a_new_speaker_who_repeats_nothing():
     lines = [("triage", "q > A"), ("billing", "q A > B"), ("triage", "q A B > C")]
     turns = turns_of(call(line)._replace(system=system) for system, line in lines)
-    assert [turn.text or turn.name for turn in turns] == ["triage", "q", "a", "billing", "b", "Speaker 1", "c"]
+    assert [turn.text or turn.name for turn in turns] == ["triage", "q", "a", "billing", "b", "triage", "c"]
     assert turns[0].notes[1].startswith("2 calls")

@@ -54,6 +54,7 @@ class ProposedCall:
         replaces: The request for the same call that a message has ended. `replacements` counts all such before it,
             and `original` is the first of them.
         earlier_correction: What the approver of such a request had changed. It is only shown.
+        speaker: The name of the agent that asks. It is only shown, too, and no signature covers it.
     """
 
     node: str
@@ -78,6 +79,7 @@ class ProposedCall:
     replacements: int = 0
     original: str = ""
     earlier_correction: Correction | None = None
+    speaker: str = ""
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""

@@ -226,6 +226,7 @@ class CallReceipt:
         response: Identifies a response that the provider keeps, if its usage is still to come.
         is_bill: Whether it is no call, but has the figures of an earlier one with the same `response`.
         late_text: Has the answer that has come with that bill. A replay gets the first response, as its caller did.
+        speaker: The name of the agent of the user's code that has made it. It is only shown.
     """
 
     id: str
@@ -254,6 +255,7 @@ class CallReceipt:
     response: str = ""
     is_bill: bool = False
     late_text: CallText | None = None
+    speaker: str = ""
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:

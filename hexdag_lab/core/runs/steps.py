@@ -105,6 +105,7 @@ class StepIntent:
         has_drifted: Whether the lab has given it the key of a call with another `subject`.
         drawn_fields: The fields of `injected` with values that the pass has drawn, each with an id of the rest.
         changed_fields: Those that have differed from what a request has shown. `changing_fields` have done so twice.
+        speaker: The name of the agent that takes it. It is only shown.
     """
 
     id: str
@@ -149,6 +150,7 @@ class StepIntent:
     drawn_fields: tuple[tuple[str, str], ...] = ()
     changed_fields: tuple[str, ...] = ()
     changing_fields: tuple[str, ...] = ()
+    speaker: str = ""
 
     def has_code_of(self, other: StepIntent) -> bool:
         return self.code == other.code or (bool(self.fixed_code) and self.fixed_code == other.fixed_code)

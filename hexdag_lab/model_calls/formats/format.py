@@ -61,6 +61,7 @@ class PromptPart(NamedTuple):
         text: Of a tool call, its arguments.
         name: That of the tool. `id` is the provider's for its call. A result may lack either.
         images: Their addresses, which are `data:` URLs if the request holds them.
+        author: The name of the agent that has written it, if the request says so.
     """
 
     role: str
@@ -68,6 +69,7 @@ class PromptPart(NamedTuple):
     name: str = ""
     id: str = ""
     images: tuple[str, ...] = ()
+    author: str = ""
 
     @classmethod
     def of_message(cls, role: object, text: str, images: Iterable[str] = ()) -> PromptPart:
@@ -208,6 +210,10 @@ class ApiFormat(ABC):
     def parts(self, body: Json) -> Iterable[PromptPart]:
         """Return the prompt with its tool calls and their results apart. Only readers of a conversation need this."""
         return [PromptPart.of_message(each["role"], each["content"]) for each in self.messages(body)]
+
+    def speaker(self, body: Json) -> str:
+        """Return the name that a request gives to the agent that is to answer; empty if it gives none."""
+        return ""
 
     def has_stored_history(self, body: Json) -> bool:
         """Whether the provider keeps the earlier messages, so that a request has only the new ones."""

@@ -64,8 +64,13 @@ class OpenAIChat(ApiFormat):
             if message.get("role") in ("tool", "function"):
                 yield PromptPart.of_result(text, message.get("name"), message.get("tool_call_id"), images)
             else:
-                yield PromptPart.of_message(message.get("role"), text, images)
-                yield from (PromptPart.of_call(tool) for _, tool in _tool_uses(message))
+                author = as_text(message.get("name"))
+                yield PromptPart.of_message(message.get("role"), text, images)._replace(author=author)
+                yield from (PromptPart.of_call(tool)._replace(author=author) for _, tool in _tool_uses(message))
+
+    def speaker(self, body: Json) -> str:
+        first = next(iter(objects_in(body.get("messages"))), {})
+        return as_text(first.get("name")) if first.get("role") in ("system", "developer") else ""
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         results = (each for each in objects_in(body.get("messages")) if each.get("role") in ("tool", "function"))

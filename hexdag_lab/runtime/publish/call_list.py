@@ -31,7 +31,7 @@ MAX_LINE = 120  #: characters of a call in a repr
 MAX_SERVER_MESSAGE = 2000  #: characters
 FIGURES = (
     "node", "item", "agent", "experiment", "version", "model", "input_tokens", "output_tokens", "cost", "is_estimate",
-    "seconds", "replayed", "is_cut",
+    "seconds", "replayed", "is_cut", "speaker",
 )  # fmt: skip
 
 ReadTexts = Callable[[CallText], CallTexts]
@@ -52,6 +52,7 @@ class ModelCall:
         node: The node that has made it. None for an agent's vote or proposal, and in a checked file.
         item: In a map, the position of the item, or its key in a dict.
         agent: The `LLMAgent` that has made it, if any.
+        speaker: The name of the agent of your code that has made it, from its framework or `hx.speaker`; else None.
         experiment: In a study, the experiment that has made it.
         version: The version of the graph when it ended.
         at: When it ended, in unix seconds.
@@ -70,6 +71,7 @@ class ModelCall:
         self.node = source.node or None
         self.item = source.item
         self.agent = source.agent or None
+        self.speaker = receipt.speaker or None
         self.experiment = source.experiment or None
         self.model, self.host = receipt.model, receipt.host
         self.input_tokens, self.output_tokens = receipt.input_tokens, receipt.output_tokens
@@ -188,7 +190,7 @@ class ModelCall:
 
     def __repr__(self) -> str:
         tokens = "" if self.input_tokens is None else f"{self.input_tokens:,} + {self.output_tokens:,} tokens"
-        parts = [self.caller, self.model, tokens, self.money, f"{self.seconds:.1f} s", self.fault]
+        parts = [self.caller, self.speaker, self.model, tokens, self.money, f"{self.seconds:.1f} s", self.fault]
         return safe_line(f"<ModelCall {' · '.join(filter(None, parts))}>")
 
 

@@ -168,4 +168,5 @@ def proposed_step(call: ProposedCall) -> RecordedStep:
         state="waiting",
         is_action=True,
         needs_vote=True,
+        speaker=call.speaker,
     )

@@ -107,6 +107,7 @@ class StepReader:
         why = self._why_no_text(entry.node, entry.version, is_private=entry.intent.is_private)
         step = _question_step(self._state.questions[entry.request], why)
         state = "dropped" if entry.state == "dropped" else step.state
+        step = replace(step, speaker=entry.intent.speaker)
         return replace(step, id=entry.id, item=entry.intent.place.item, replayed=entry.is_replay, state=state)
 
     def _receive(self, entry: StepEntry) -> RecordedStep:
@@ -126,6 +127,7 @@ class StepReader:
             id=entry.id,
             why_no_text=why if intent.message else "",
             message=intent.message,
+            speaker=intent.speaker,
         )
         step = replace(step, began=entry.at - step.seconds, ended=entry.at, waited=step.seconds)
         if why or not intent.message or entry.outcome is None or entry.outcome.value is None:
@@ -172,6 +174,7 @@ class StepReader:
             needs_vote=intent.needs_vote,
             id=entry.id,
             request=entry.request,
+            speaker=intent.speaker,
             why_no_text=why,
         )
         step = self._with_times(step, entry)
@@ -247,6 +250,7 @@ class StepReader:
                 arguments=arguments,
                 result=results[index] if results else None,
                 recorded=False,
+                speaker=step.speaker,
                 id=f"{call.id}/{index}",
                 why_no_text=call.why_no_text,
             )
@@ -281,6 +285,7 @@ def _model_step(call: ModelCall) -> RecordedStep:
         call=call,
         state="raised" if call.fault else "done",
         id=call.id,
+        speaker=call.speaker or "",
         began=call.at - call.seconds,
         ended=call.at,
         why_no_text=call.why_no_text,

@@ -13,6 +13,7 @@ from hexdag_lab.runtime.publish.conversations.conversation import (
     RecordedConversation,
     argument_texts,
     changed_texts,
+    in_reading_order,
 )
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.run_view import Read
@@ -28,6 +29,7 @@ PAGE = 75  #: turns
 MAX_TEXT, MAX_WHOLE_TEXT = 8_000, 2_000_000  #: characters of one text, and of one that was asked for
 MAX_NAME, MAX_NOTE = 100, 600
 MAX_IMAGES = 4_000_000  #: characters of all images
+RESULT = "r"  #: ends the id of a result that stands apart from its call
 _INLINE_IMAGE = re.compile(r"data:image/(png|jpe?g|gif|webp);base64,")
 
 
@@ -46,7 +48,8 @@ class ConversationPage:
         self, conversation: RecordedConversation, name: str, start: int = 0, earlier: tuple[int, ...] = ()
     ) -> ThreadData:
         """Return the turns from `start` on, behind some `earlier` ones. `name` begins their ids."""
-        listed = [(f"{name}{at}", turn) for at, turn in enumerate(conversation.turns) if at >= start or at in earlier]
+        shown = ((at, turn) for at, turn in in_reading_order(conversation.turns) if at >= start or at in earlier)
+        listed = [(f"{name}{at}{RESULT if turn.role == 'result' else ''}", turn) for at, turn in shown]
         first, last = dict(listed[: self._first]), dict(listed[self._first :][-PAGE:])
         for id_, turn in (first | last).items():
             self.turns[id_] = self._turn(turn, MAX_WHOLE_TEXT if id_ in self._whole else MAX_TEXT)
@@ -113,7 +116,7 @@ class ConversationPage:
     def _add_decision(self, data: TurnData) -> None:
         state = self._state
         entry = state.steps.entries.get(data["step_id"])
-        if entry is None:
+        if entry is None or data["role"] == "result":
             return
         if entry.intent.kind == "action" and entry.state == "done":
             data["done_at"] = state.steps.entries.get(entry.origin, entry).at
@@ -133,7 +136,8 @@ class ConversationPage:
     def offer_rewinds(self, reader: ConversationReader) -> None:
         """Mark the steps to which the viewer can rewind. A result can be edited if it is plain data, or is missing."""
         steps = {step.id: step for step in reader.steps if step.recorded and not step.depth and not step.why_no_text}
-        for data in self.turns.values():
+        for id_, data in self.turns.items():
             if (step := steps.get(data["step_id"])) is not None and step.kind != "receive":
                 is_object = step.kind == "tool" and step.state == "done" and step.id not in reader.values
-                data["rewind"] = "afresh" if step.kind == "model" or is_object else "edit"
+                has_no_result = step.kind == "model" or id_ + RESULT in self.turns
+                data["rewind"] = "afresh" if has_no_result or is_object else "edit"

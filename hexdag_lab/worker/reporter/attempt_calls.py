@@ -46,8 +46,24 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
 from hexdag_lab.model_calls.pacing.pacer import AttemptPacer, PaceableHandle, PacedCall
-from hexdag_lab.model_calls.receipts import bill_for, intent_for, name_for_journal, options_of, receipt_for, route_of
-from hexdag_lab.model_calls.recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
+from hexdag_lab.model_calls.receipts import (
+    bill_for,
+    intent_for,
+    name_for_journal,
+    options_of,
+    receipt_for,
+    route_of,
+    speaker_for_journal,
+)
+from hexdag_lab.model_calls.recorder import (
+    OUT_OF_MONEY,
+    CallEnd,
+    MadeResponse,
+    RetriesStopped,
+    current_speaker,
+    detached,
+    done_future,
+)
 from hexdag_lab.model_calls.request import ModelRequest, schema_order
 from hexdag_lab.model_calls.response import ResponseReader
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter
@@ -113,6 +129,7 @@ class CallScope(StepTracker):
         item: The item's position or key. `item_id` identifies its content, and the tool call.
         has_priced_calls: Whether any of its calls has a known price.
         refusals: How often each request was refused, by its digest.
+        askers: By the name of a tool, the speaker whose model has last asked for it.
     """
 
     def __init__(
@@ -135,6 +152,7 @@ class CallScope(StepTracker):
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
         self.refusals: dict[str, int] = defaultdict(int)
+        self.askers: dict[str, str] = {}
 
     @property
     def is_private(self) -> bool:
@@ -189,12 +207,19 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
         super().__init__(scope)
         self.scope, self.request = scope, request
+        name = current_speaker() or request.format.speaker(request.body)
+        self.speaker = speaker_for_journal(name, request.secrets) if name else ""
         self.decision: Decision[MadeResponse | None] = Decision(scope.attempt.link.wait_in_place)
         self.intent: CallIntent | None = None
         self.place = "", 0  # the digest of its request, and its count
         self.sent_at = self.shown_at = 0.0
         if scope.item is not None and scope.attempt.of_map is not None:
             self.paced = PacedCall(scope.attempt.pacer, self.id, request, scope)
+
+    def as_own(self, receipt: CallReceipt) -> CallReceipt:
+        """Return a receipt, which may be an earlier call's, with what only this caller knows."""
+        self.scope.askers.update(dict.fromkeys(receipt.tools, self.speaker))
+        return replace(receipt, is_private=self.scope.is_private, speaker=self.speaker)
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()
@@ -606,7 +631,7 @@ class AttemptCalls:
             return
         self._note_price(handle.scope, recorded)
         self.may_have_acted |= bool(recorded.tools)
-        receipt = replace(recorded, id=handle.id, replayed=True, seconds=0.0, is_private=handle.scope.is_private)
+        receipt = handle.as_own(replace(recorded, id=handle.id, replayed=True, seconds=0.0))
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(handle, receipt, response))
 
@@ -630,7 +655,7 @@ class AttemptCalls:
                 receipt = replace(receipt, tools=tuple(names))
             texts.append(CallTexts.of(handle.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
-            receipts.append((replace(receipt, is_private=handle.scope.is_private), is_whole and not receipt.error))
+            receipts.append((handle.as_own(receipt), is_whole and not receipt.error))
         batch = self._store(texts)
         if batch is None:
             return [receipt for receipt, _ in receipts]

@@ -21,7 +21,8 @@ from hexdag_lab.core.runs.question import Ask, Question
 from hexdag_lab.core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.model_calls.exchange import wait
-from hexdag_lab.model_calls.recorder import Recorder, current_steps, in_scope
+from hexdag_lab.model_calls.receipts import speaker_for_journal
+from hexdag_lab.model_calls.recorder import Recorder, current_speaker, current_steps, in_scope
 from hexdag_lab.pickling.pickler import Classes
 from hexdag_lab.support.step_handles import Decision, StepHandle, new_id
 from hexdag_lab.worker.process.jobs import PoolJob
@@ -327,7 +328,8 @@ class StepScope:
         calls = self.calls
         assert calls is not None
         assert calls.place is not None
-        intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, **fields)
+        speaker = speaker_for_journal(current_speaker()) or calls.askers.get(fields["name"], "")
+        intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, speaker=speaker, **fields)
         handle = StepHandle(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
         calls.attempt.put(handle)
         return handle

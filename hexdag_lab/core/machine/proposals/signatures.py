@@ -120,7 +120,8 @@ def _tried(state: RunState, m: ms.TryOut) -> dict[str, str]:
 def voted_on(proposal: Proposal) -> str:
     """The digest that a ballot is signed for, 64 hexadecimal digits: it covers everything that its voter is shown."""
     effect = effect_digest(proposal.changeset, proposal.effect) if proposal.effect else b""
-    shown = (proposal.raises, proposal.steers, proposal.evidence, proposal.fix, proposal.call)
+    call = None if proposal.call is None else replace(proposal.call, speaker="")
+    shown = (proposal.raises, proposal.steers, proposal.evidence, proposal.fix, call)
     asked = [signable(ask) for ask in shown if ask is not None]
     return hash_of((proposal.id, proposal.by, proposal.reason, effect, *asked)).hex()
 

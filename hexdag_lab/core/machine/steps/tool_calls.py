@@ -354,6 +354,7 @@ class AnnouncedCall(AnnouncedStep):
             editable=intent.editable,
             has_edited=intent.has_edited,
             tells_model=is_of_model and not intent.has_edited,
+            speaker=intent.speaker,
         )
         if intent.place.stage:
             call = with_messages(queue_of(self.step.state), call)

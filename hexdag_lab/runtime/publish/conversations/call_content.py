@@ -12,13 +12,14 @@ from hexdag_lab.model_calls.texts import CallTexts
 
 
 class CallContent(NamedTuple):
-    """`system` is the system prompt that it begins with, and `parts` the rest of its prompt."""
+    """`system` is the system prompt that it begins with, and `parts` the rest. `author` is the name on the former."""
 
     answer: ModelAnswer
     system: str = ""
     parts: tuple[PromptPart, ...] = ()
     has_stored_history: bool = False
     is_embedding: bool = False
+    author: str = ""
 
 
 class ContentReader:
@@ -40,7 +41,8 @@ class ContentReader:
         self._latest_body, self._latest_parts = body, parts
         system = [part.text for part in takewhile(lambda part: part.role == "system", parts)]
         rest = parts[len(system) :]
-        return CallContent(texts.answer(), "\n\n".join(system), rest, api_format.has_stored_history(body))
+        is_stored = api_format.has_stored_history(body)
+        return CallContent(texts.answer(), "\n\n".join(system), rest, is_stored, author=api_format.speaker(body))
 
     def _parts(self, api_format: ApiFormat, body: Json) -> tuple[PromptPart, ...]:
         found = (part for part in api_format.parts(body) if part.text.strip() or part.role.startswith("tool"))

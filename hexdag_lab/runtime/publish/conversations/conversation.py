@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import shutil
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
@@ -13,7 +13,7 @@ from hexdag_lab.core.base.safe_text import safe, safe_line, visible
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.model_calls import NO_CALLS, CallTotals
 
-TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive"]
+TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question", "receive", "result"]
 
 MAX_LINES = 24  #: of a message, unless all is asked for
 MAX_RESULT_LINES = 3
@@ -27,6 +27,7 @@ class ConversationTurn:
 
     Attributes:
         role: "user", "model", "tool", "action", "question", "receive", "speaker", or "system" for an instruction.
+            Only screens have a "result", after the turns inside a tool.
         name: That of the tool or the speaker.
         text: The message or the question. A speaker has its system prompt, where it first speaks.
         thinking: What the model has thought first, as far as the provider shows it.
@@ -79,7 +80,7 @@ class ConversationTurn:
 class RecordedConversation:
     """What a node or an item has said and done in its latest pass. Print it to read it.
 
-    An agent inside a marked tool is indented below that call, and replayed steps are marked. If your code has trimmed
+    An agent inside a tool is indented below that call, and replayed steps are marked. If your code has trimmed
     the history, all messages stay, and an answer says how many were dropped from its prompt. If your code pastes the
     history into one growing message, each version of that message is shown. A prompt appears when its call has ended.
     Tools that OpenAI or Anthropic run themselves are only named, and those of Gemini are not shown.
@@ -114,7 +115,7 @@ class RecordedConversation:
         width = width or min(shutil.get_terminal_size().columns, MAX_WIDTH)
         heading = f"{self.title} · {self.totals}" if self.totals.calls else self.title
         lines = [line for text in (heading, *self.notes) for line in textwrap.wrap(safe_line(text), width)]
-        for turn in self.turns:
+        for _, turn in in_reading_order(self.turns):
             lines += _lines_of(turn, width, full=full)
         if not self.turns:
             lines.append("No call of a model or a tool is recorded.")
@@ -125,6 +126,23 @@ class RecordedConversation:
 
     def __repr__(self) -> str:
         return self.to_text()
+
+
+def in_reading_order(turns: Sequence[ConversationTurn]) -> Iterator[tuple[int, ConversationTurn]]:
+    """Yield the turns with their places. A tool with turns inside it comes again after those, as its result."""
+    results: list[tuple[int, ConversationTurn]] = []
+    for at, turn in enumerate(turns):
+        next_depth = turns[at + 1].depth if at + 1 < len(turns) else 0
+        if next_depth > turn.depth and (turn.result is not None or turn.error):
+            result = ConversationTurn(role="result", name=turn.name, speaker=turn.speaker, step_id=turn.step_id)
+            results.append(
+                (at, replace(result, depth=turn.depth, result=turn.result, told=turn.told, error=turn.error))
+            )
+            yield at, replace(turn, result=None, told="", error="")
+        else:
+            yield at, turn
+        while results and results[-1][1].depth >= next_depth:
+            yield results.pop()
 
 
 def argument_texts(turn: ConversationTurn) -> list[tuple[str, str]]:
@@ -174,6 +192,8 @@ def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tu
     if turn.injected:
         yield folded(f"also gets: {json.dumps(turn.injected, ensure_ascii=False)}"), 1
     yield turn.text, MAX_LINES
+    if turn.hands_to:
+        yield f"hands over to {turn.hands_to}", 1
     if turn.result is not None:
         yield f"-> {turn.result}", MAX_RESULT_LINES
     if turn.error:

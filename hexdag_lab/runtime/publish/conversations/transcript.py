@@ -7,17 +7,18 @@ import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
 from hexdag_lab.core.base.wording import counted
-from hexdag_lab.core.runs.model_calls import NO_CALLS, CallReceipt, CallTotals
+from hexdag_lab.core.runs.model_calls import NO_CALLS, CallReceipt
 from hexdag_lab.model_calls.formats.format import PromptPart
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 
 from .call_content import CallContent, parsed
 from .conversation import ConversationTurn, TurnRole
+from .team import Team
 
 _THINKING = re.compile(r"\s*<(think|thinking)>(.*?)</\1>\s*", re.DOTALL)  # open models think inside their text
 _OF_MODEL = ("assistant", "tool_call")
@@ -33,13 +34,6 @@ FROM_PROMPT = "given in the prompt"
 
 
 @dataclass
-class _Speaker:
-    name: str
-    first_turn: ConversationTurn
-    totals: CallTotals = NO_CALLS
-
-
-@dataclass
 class _Prompt:
     """How far one request has been read. Messages are named by their numbers in the transcript."""
 
@@ -48,6 +42,7 @@ class _Prompt:
     messages: set[int] = field(default_factory=set)
     calls: list[tuple[str, int]] = field(default_factory=list)  # those without a result yet, with the provider's id
     follows: int = -1  # the latest message of a model in it
+    follows_known: int = -1  # the latest such that was there before
 
 
 class Transcript:
@@ -62,25 +57,17 @@ class Transcript:
         self._not_run: list[int] = []  # tool calls that models have asked for
         self._not_told: dict[int, str] = {}  # those whose results no prompt has had yet, with the provider's id
         self._previews = set[int]()  # those that have only the beginning of their result
-        self._speakers: dict[tuple[str, str], _Speaker] = {}  # by model and system prompt
-        self._speaker = ("", "")
+        self._team = Team(self._turns)
         self._latest_user = self._latest_answer = -1
         self._failed: tuple[PromptPart, ...] | None = None  # the prompt of the latest call, if that has failed
         self._was_replayed = False
 
     @property
     def turns(self) -> list[ConversationTurn]:
-        turns = list(self._turns.values())
-        if len(self._speakers) == 1:  # it needs no number, and its cost is that of the whole
-            return [
-                replace(turn, name=self._speaker[0], notes=[]) if turn.role == "speaker" else turn for turn in turns
-            ]
-        return turns
+        return self._team.arranged()
 
     def _add(self, turn: ConversationTurn, part: PromptPart | None = None) -> int:
         number = len(self._turns)
-        if self._speakers:
-            turn.speaker = self._speakers[self._speaker].name
         self._turns[number] = turn
         if part is not None:
             self._note(part, number)
@@ -102,9 +89,9 @@ class Transcript:
         _describe(turn, index, step)
         if content.is_embedding:
             turn.notes.append(f"embeddings by {step.name}")
-            self._add(turn)
+            self._team.note_step(self._add(turn), step)
             return
-        self._change_speaker(step, receipt, content)
+        known = len(self._turns)
         prompt = _Prompt(step.depth, len(self._turns) if content.has_stored_history else -1)
         if content.parts != self._failed:
             self._read_prompt(content.parts, prompt)
@@ -126,26 +113,8 @@ class Transcript:
             number = self._add_tool_call(PromptPart.of_call(tool), step.depth)
             self._prompts[number] = prompt.messages
             self._not_run.append(number)
-
-    def _change_speaker(self, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
-        """Adds a heading turn if the model or the system prompt changes, and counts the call for that speaker."""
-        is_unsaid = not content.system and (content.has_stored_history or step.why_no_text)
-        system = self._speaker[1] if is_unsaid else content.system
-        key, before = (step.name, system), self._speaker
-        self._speaker = key
-        if key not in self._speakers:
-            name = (step.call and step.call.agent) or f"Speaker {len(self._speakers) + 1}"
-            self._speakers[key] = _Speaker(
-                name, ConversationTurn(role="speaker", name=name, text=system, depth=step.depth)
-            )
-            self._add(self._speakers[key].first_turn)
-        elif key != before:
-            self._add(
-                ConversationTurn(role="speaker", name=self._speakers[key].name, notes=["again"], depth=step.depth)
-            )
-        speaker = self._speakers[key]
-        speaker.totals = speaker.totals.plus(receipt)
-        speaker.first_turn.notes = [step.name, str(speaker.totals)]
+        new = range(known, len(self._turns))
+        self._team.note_call(step, receipt, content, new, answer=self._latest_answer, follows=prompt.follows_known)
 
     def _read_prompt(self, parts: Sequence[PromptPart], prompt: _Prompt) -> None:
         """Matches the messages of a request with the turns so far, and adds a turn for each new one."""
@@ -164,6 +133,10 @@ class Transcript:
             prompt.messages.add(number)
             if part.role in _OF_MODEL:
                 prompt.follows = number
+            if part.role in _OF_MODEL and number < known:
+                prompt.follows_known = number
+            if part.author:
+                self._team.note_author(number, part.author)
             if part.role == "tool_call":
                 prompt.calls.append((part.id, number))
 
@@ -265,6 +238,7 @@ class Transcript:
             turn.proposed_arguments = step.proposed_arguments
             turn.injected = dict(step.injected)
         turn.result = result
+        self._team.note_step(number, step)
         if is_preview:
             self._previews.add(number)
 
@@ -285,7 +259,7 @@ class Transcript:
         text = f"{step.message} {outcome}".lstrip()
         turn = ConversationTurn(role="receive", text=text, result=message)
         _describe(turn, index, step)
-        self._add(turn)
+        self._team.note_step(self._add(turn), step)
 
     def add_question(self, index: int, step: RecordedStep, answer: str | None) -> None:
         turn = ConversationTurn(role="question", text=step.name, result=answer)
@@ -293,7 +267,7 @@ class Transcript:
         latest = self._turns.get(self._latest_answer)
         if latest is not None and latest.text == turn.text:  # the code passes the model's words on
             turn.text = ""
-        self._add(turn, PromptPart("user", answer or ""))
+        self._team.note_step(self._add(turn, PromptPart("user", answer or "")), step)
 
 
 def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:

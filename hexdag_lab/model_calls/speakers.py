@@ -1,0 +1,127 @@
+"""Finds the name of the agent whose code is running, in its framework's own variables. It imports no framework.
+
+A name is only shown. So these tables may read private names: if a framework renames one, its agents are named from
+their requests instead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import lru_cache, reduce
+from types import AsyncGeneratorType, CoroutineType, FrameType
+from typing import Any
+
+#: By the beginning of a module's name: where its functions have the agent's name, from a local variable on.
+_IN_LOCALS = {
+    "autogen.agentchat.conversable_agent": "self.name",  # AG2
+    "autogen_agentchat.agents.": "self.name",
+    "camel.agents.": "self.role_name",
+    "crewai.agent.": "self.role",
+    "crewai.agents.": "self.agent.role",
+    "crewai.experimental.agent_executor": "self.agent.role",
+    "google.adk.flows.": "invocation_context.agent.name",
+    "langroid.agent.": "self.config.name",
+    "semantic_kernel.agents.": "self.name",
+    "smolagents.agents": "self.name",
+}
+
+
+def _of_openai_agents(module: Any) -> object:
+    """It keeps its spans also while tracing is off. That of a turn has the agent's name, and that of a tool has not."""
+    data = module.Scope.get_current_span().span_data
+    return data.name if data.type == "agent" else data.agent_name
+
+
+def _of_langgraph(module: Any) -> object:
+    """An agent without a name of its own has that of its node in the graph around it."""
+    metadata = module.var_child_runnable_config.get()["metadata"]
+    if name := metadata.get("lc_agent_name"):
+        return name
+    nodes = [part.partition(":")[0] for part in metadata["langgraph_checkpoint_ns"].split("|")]
+    return next(node for node in reversed(nodes) if node not in _STEPS_OF_AGENT and not node.isdecimal())
+
+
+_STEPS_OF_AGENT = ("agent", "model", "tools", "call_model", "generate_structured_response")
+
+#: By package: the module with a context variable, and how to read the name there. Those that others contain are first.
+_IN_CONTEXT: dict[str, tuple[str, Callable[[Any], object]]] = {
+    "pydantic_ai": ("pydantic_ai._run_context", lambda module: module.get_current_run_context().agent.name),
+    "agents": ("agents.tracing.scope", _of_openai_agents),
+    "langgraph": ("langchain_core.runnables.config", _of_langgraph),
+}
+_PACKAGES = frozenset({*_IN_CONTEXT, *(module.partition(".")[0] for module in _IN_LOCALS)})
+
+
+def running_agent() -> str:
+    """Return the name of the innermost agent that the calling code works for; empty if none is known."""
+    if not any(package in sys.modules for package in _PACKAGES):
+        return ""
+    asked = set[str]()
+    for frame in _callers():
+        module = str(frame.f_globals.get("__name__"))
+        package = module.partition(".")[0]
+        if package in _IN_CONTEXT and package not in asked:
+            asked.add(package)
+            if name := _name_in_context(package):
+                return name
+        elif (path := _path_in(module)) and (name := _name_in_frame(frame, path)) is not None:
+            return name
+    return next(filter(None, map(_name_in_context, _IN_CONTEXT)), "")
+
+
+@lru_cache(maxsize=1024)
+def _path_in(module: str) -> str:
+    return next((path for beginning, path in _IN_LOCALS.items() if module.startswith(beginning)), "")
+
+
+def _name_in_context(package: str) -> str:
+    module, read = _IN_CONTEXT[package]
+    with suppress(Exception):  # none of its agents runs, or it is another version
+        if module in sys.modules and isinstance(name := read(sys.modules[module]), str):
+            return name
+    return ""
+
+
+def _name_in_frame(frame: FrameType, path: str) -> str | None:
+    """Return None if the frame is no agent's. An agent without a name must not get that of its caller."""
+    variable, *attributes = path.split(".")
+    with suppress(Exception):
+        name = reduce(getattr, attributes, frame.f_locals[variable])
+        return name if isinstance(name, str) else ""
+    return None
+
+
+def _callers() -> Iterator[FrameType]:
+    """Yield the frames from the innermost on. Below a task are not those that wait for it, but the event loop's."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None:
+        if frame.f_globals.get("__name__") == "asyncio.events":
+            yield from reversed(_frames_awaiting_task())
+            return
+        yield frame
+        frame = frame.f_back
+
+
+def _frames_awaiting_task() -> list[FrameType]:
+    """AutoGen sends each request in a task of its own, and has its agent in no context variable."""
+    frames: list[FrameType | None] = []
+    with suppress(Exception):
+        task: Any = asyncio.current_task()
+        waiters = (getattr(callback, "__self__", None) for callback, _ in task._callbacks)
+        awaited: object = next(waiter for waiter in waiters if isinstance(waiter, asyncio.Task)).get_coro()
+        while True:
+            if isinstance(awaited, CoroutineType):
+                frames.append(awaited.cr_frame)
+                awaited = awaited.cr_await
+            elif isinstance(awaited, AsyncGeneratorType):
+                frames.append(awaited.ag_frame)
+                awaited = awaited.ag_await
+            elif type(awaited).__name__ == "async_generator_asend":  # it has no attribute for its generator
+                awaited = gc.get_referents(awaited)[0]
+            else:
+                break
+    return [frame for frame in frames if frame is not None]
