@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
@@ -20,7 +21,7 @@ from hexdag_lab.support.import_hooks import on_import
 from .event_stream import EVENT_STREAM, frames_of, is_stored_form
 from .request import ModelRequest
 from .response import ResponseReader
-from .speakers import running_agent
+from .speakers import FRAMEWORKS, running_agent
 
 T = TypeVar("T")
 
@@ -177,9 +178,15 @@ def speaker(name: str) -> Iterator[None]:
         _speaker.reset(token)
 
 
-def current_speaker() -> str:
-    """Return the name of the agent that the calling code works for; empty if none is known."""
-    return _given_speaker() or running_agent() or _of_threads.get(threading.current_thread(), _NO_SCOPE).agent
+def current_speaker(askers: Sequence[str] = ()) -> str:
+    """Return the name of the agent that the calling code works for; empty if none is known.
+
+    For a tool, `askers` are the agents whose models have asked for it. A framework may run it in another's name."""
+    if given := _given_speaker():
+        return given
+    agent = "" if sys.modules.keys().isdisjoint(FRAMEWORKS) else running_agent()
+    agent = agent or _of_threads.get(threading.current_thread(), _NO_SCOPE).agent
+    return agent if agent in askers or not askers else askers[-1]
 
 
 def _given_speaker() -> str:

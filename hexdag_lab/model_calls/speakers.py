@@ -31,9 +31,11 @@ _IN_LOCALS = {
 
 
 def _of_openai_agents(module: Any) -> object:
-    """It keeps its spans also while tracing is off. That of a turn has the agent's name, and that of a tool has not."""
-    data = module.Scope.get_current_span().span_data
-    return data.name if data.type == "agent" else data.agent_name
+    """It keeps its spans also while tracing is off. Each has the token that brings back the one around it."""
+    span = module.Scope.get_current_span()
+    while span.span_data.type != "agent":
+        span = span._prev_span_token.old_value
+    return span.span_data.name
 
 
 def _of_langgraph(module: Any) -> object:
@@ -53,13 +55,11 @@ _IN_CONTEXT: dict[str, tuple[str, Callable[[Any], object]]] = {
     "agents": ("agents.tracing.scope", _of_openai_agents),
     "langgraph": ("langchain_core.runnables.config", _of_langgraph),
 }
-_PACKAGES = frozenset({*_IN_CONTEXT, *(module.partition(".")[0] for module in _IN_LOCALS)})
+FRAMEWORKS = frozenset({*_IN_CONTEXT, *(module.partition(".")[0] for module in _IN_LOCALS)})
 
 
 def running_agent() -> str:
     """Return the name of the innermost agent that the calling code works for; empty if none is known."""
-    if not any(package in sys.modules for package in _PACKAGES):
-        return ""
     asked = set[str]()
     for frame in _callers():
         module = str(frame.f_globals.get("__name__"))

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.errors import AlreadyDecided, Refused
+from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.runs.correction import Correction
 from hexdag_lab.core.runs.steps import call_text
 
+MAX_SPEAKERS = 3  #: that a title names
 NEW_MESSAGE = "a new or edited message has come"
 REPLACED = "replaced"  #: the rule by which a vote is refused that has not seen it
 
@@ -88,6 +91,14 @@ class ProposedCall:
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
+
+
+def caller_in(node: str, speakers: Iterable[str]) -> str:
+    """Return who asks: "solve", or "agent Billing in solve". The word keeps an agent from passing for a member."""
+    names = [name for name in dict.fromkeys(speakers) if name]
+    if not names:
+        return node
+    return f"{'agent' if len(names) == 1 else 'agents'} {listed(names, most=MAX_SPEAKERS)} in {node}"
 
 
 def call_id(run: str, number: int) -> str:

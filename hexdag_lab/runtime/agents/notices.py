@@ -32,6 +32,7 @@ from hexdag_lab.core.machine.studies.idle import why_idle
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
+from hexdag_lab.core.proposals.tool_call import caller_in
 from hexdag_lab.core.runs.experiment import BASELINE, ControlOutcome
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeState, RunStatus
@@ -307,6 +308,8 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "deadline": due,
         "otherwise": seat.otherwise and seat.otherwise.value,
     }
+    if call is not None and call.speaker:
+        body["speaker"] = call.speaker
     if proposal.touches_approve:
         body[APPROVALS] = _approval_lines(proposal)
     if proposal.new_rules is not None:
@@ -416,6 +419,7 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     action = body.get("title" if "evidence" in body else "action", about)
     who = f"item {body['item']} of {body['by']}" if "item" in body else body["by"]
+    who = caller_in(who, [body.get("speaker", "")])
     lines = [f"{who} {what}: {action}", *body.get(APPROVALS, ()), f"“{body['reason']}”" if body.get("reason") else ""]
     if body.get("count", 1) > 1:
         lines.append(f"{body['count']:,} {'questions' if body['kind'] == 'question' else 'calls'} like this wait")

@@ -41,7 +41,7 @@ from hexdag_lab.core.machine.steps.announced import is_decided
 from hexdag_lab.core.machine.steps.shown_data import waiting_intent
 from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, caller_in
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import Items
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
@@ -195,6 +195,12 @@ class ProposalView:
     def proposer(self) -> str:
         """The person, agent or node that its card names."""
         return self._proposal.proposer
+
+    @property
+    def speaker(self) -> str | None:
+        """For a call of a tool, the name of the agent that asks, as in `ModelCall`; else None. It proves nothing."""
+        call = self._proposal.call
+        return None if call is None else call.speaker or None
 
     @property
     def title(self) -> str:
@@ -450,7 +456,8 @@ class ProposalView:
             why = f"; not run, because {NEW_MESSAGE}, and {self.other} shows it"
         elif call is not None and call.last_message and (messages := describe_messages(self._cases, call)):
             why += f"; {messages}"
-        return safe_line(f"<Proposal {self.id} by {self.proposer}: {self.state}, {self.summary}{why}>")
+        by = caller_in(self.proposer, [self.speaker or ""])
+        return safe_line(f"<Proposal {self.id} by {by}: {self.state}, {self.summary}{why}>")
 
 
 class RunView:

@@ -1,5 +1,5 @@
-"""`TracedSpans`: a run as OpenTelemetry spans: the run, each attempt of each node, each call of a model, each
-proposal, each vote.
+"""`TracedSpans`: a run as OpenTelemetry spans: the run, each attempt of each node, each call of a model or a
+tool, each proposal, each vote.
 
 It is an observer: it reads events and decides nothing. Times are those of the events, so a run can be traced while it
 goes on or long after. It makes spans with the tracer provider that it is given, or the process's own; where they go is
@@ -23,6 +23,7 @@ from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, source_
 from hexdag_lab.core.proposals.proposal import TERMINAL, ProposalState
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource
 from hexdag_lab.core.runs.run import RunStatus
+from hexdag_lab.core.runs.steps import StepOutcome
 
 Events = Callable[[int], Iterable[AnyEvent]]
 NAME = "hexdag_lab"
@@ -73,6 +74,7 @@ class TracedSpans:
         self._attempts: dict[str, int] = {}
         self._proposals: dict[str, Any] = {}
         self._opened: dict[str, float] = {}
+        self._tools: dict[str, Any] = {}
 
     def __call__(self, event: ev.AnyEvent) -> None:
         """Updates the spans for `event`, and first for any events that were missed."""
@@ -111,6 +113,8 @@ class TracedSpans:
                 self._called(event.call, event.source, event.at, is_lost=event.is_lost)
             case ev.AgentCalled() if event.call.requests:
                 self._called(receipt_of(event), source_of(event), event.at)
+            case ev.StepReached() | ev.StepEnded() | ev.StepsDropped():
+                self._about_tools(event)
             case ev.ProposalMade():
                 self._proposal_made(event)
             case ev.BallotCast():
@@ -179,6 +183,41 @@ class TracedSpans:
         marks = {"replayed": call.replayed, "is_estimate": call.is_estimate, "is_lost": is_lost}
         self._end(span, at, call=call.id, node=source.node, item=item, cost=cost, **marks)
 
+    def _about_tools(self, event: ev.AnyEvent) -> None:
+        match event:
+            case ev.StepReached() if event.step.kind in ("action", "read_only", "planned"):
+                self._tool_reached(event)
+            case ev.StepEnded():
+                self._tool_ended(event.step, event.at, event.outcome.state, event.outcome)
+            case ev.StepsDropped():
+                for id_ in event.steps:
+                    self._tool_ended(id_, event.at, "dropped")
+
+    def _tool_reached(self, event: ev.StepReached) -> None:
+        """A tool's span has no arguments and no result. The wait for a vote is that of its proposal."""
+        if event.state == "waiting" or event.step.id in self._tools:
+            return
+        step = event.step
+        item = None if step.place.item is None else str(step.place.item)
+        about = {"node": event.node, "item": item, "kind": step.kind, "replayed": bool(event.replays)}
+        parent = self._nodes.get(event.node, self._run_span)
+        span = self._begun(f"execute_tool {step.name}", event.at, parent, about | {"proposal": event.request})
+        # https://opentelemetry.io/docs/specs/semconv/gen-ai/gen-ai-spans/#execute-tool-span
+        span.set_attributes({"gen_ai.operation.name": "execute_tool", "gen_ai.tool.name": step.name})
+        if step.speaker:
+            span.set_attribute("gen_ai.agent.name", step.speaker)
+        self._tools[step.id] = span
+        if event.state != "running":
+            self._tool_ended(step.id, event.at, event.state, event.outcome)
+
+    def _tool_ended(self, id_: str, at: float, state: str, outcome: StepOutcome | None = None) -> None:
+        span = self._tools.pop(id_, None)
+        if span is not None and state in ("raised", "unknown"):
+            fault = outcome.fault if outcome is not None and state == "raised" else state
+            span.set_status(self._api.StatusCode.ERROR, fault)
+            span.set_attribute("error.type", fault)
+        self._end(span, at, state=state)
+
     # -- deciding
 
     def _proposal_made(self, event: ev.ProposalMade) -> None:
@@ -196,9 +235,9 @@ class TracedSpans:
     # -- spans
 
     def _finish(self, event: ev.RunFinished) -> None:
-        for span in (*self._nodes.values(), *self._proposals.values()):
+        for span in (*self._tools.values(), *self._nodes.values(), *self._proposals.values()):
             self._end(span, event.at, state=event.status.value)
-        self._nodes, self._proposals = {}, {}
+        self._tools, self._nodes, self._proposals = {}, {}, {}
         if event.status is RunStatus.FAILED and self._run_span is not None:
             self._run_span.set_status(self._api.StatusCode.ERROR, "a node failed")
         self._end(self._run_span, event.at, state=event.status.value)
@@ -237,7 +276,7 @@ def _gen_ai_attributes(call: CallReceipt, source: CallSource) -> dict[str, Any]:
         "gen_ai.usage.output_tokens": None if call.replayed else call.output_tokens,
         "gen_ai.usage.cache_read.input_tokens": None if call.replayed else call.cached_tokens or None,
         "gen_ai.usage.reasoning.output_tokens": None if call.replayed else call.reasoning_tokens or None,
-        "gen_ai.agent.name": source.agent,
+        "gen_ai.agent.name": source.agent or call.speaker,
         "server.address": host.strip("[]"),
         "server.port": int(port) if port else None,
         "error.type": call.error,

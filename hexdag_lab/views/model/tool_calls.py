@@ -20,7 +20,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.shown_data import notes_on_changes
 from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
-from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall
+from hexdag_lab.core.proposals.tool_call import NEW_MESSAGE, ProposedCall, caller_in
 from hexdag_lab.core.votes.ballot import OBJECTIONS
 from hexdag_lab.core.votes.policies.people import OwnerDecides, deadline_of
 from hexdag_lab.core.votes.policies.presets import solo
@@ -112,6 +112,8 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
     return {
         "key": card_key(state, proposals[0]),
         "node": call.node,
+        "speakers": _speakers_of(proposals),
+        "caller": caller_in(call.node, _speakers_of(proposals)),
         "tool": clean(call.name, MAX_NAME),
         "rows": rows,
         "more": len(proposals) - len(rows),
@@ -142,11 +144,19 @@ def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
 
 
 def heading_of(proposals: Sequence[Proposal]) -> str:
-    """Return "solve wants to call refund, 3 times"."""
+    """Return "solve wants to call refund, 3 times", or "agent Billing in solve wants to call refund"."""
     call = call_of(proposals[0])
-    verb = "asked" if proposals[0].terminal else "wants"
-    text = f"{call.node} {verb} to call {clean(call.name, MAX_NAME)}"
+    speakers = _speakers_of(proposals)
+    wants = "want" if len(speakers) > 1 else "wants"
+    verb = "asked" if proposals[0].terminal else wants
+    text = f"{caller_in(call.node, speakers)} {verb} to call {clean(call.name, MAX_NAME)}"
     return text if len(proposals) == 1 else f"{text}, {len(proposals):,} times"
+
+
+def _speakers_of(proposals: Sequence[Proposal]) -> list[str]:
+    """Return the agents that ask; none if any of the calls has no name, since a title speaks for all."""
+    names = dict.fromkeys(clean(call_of(proposal).speaker, MAX_NAME) for proposal in proposals)
+    return list(names) if all(names) else []
 
 
 def item_noun(state: RunState, node: str) -> str:
@@ -183,6 +193,7 @@ def call_row(state: RunState, proposal: Proposal, viewer: str, read: Read = read
         "id": proposal.id,
         "item": item_name(call.item),
         "noun": item_noun(state, call.node),
+        "speaker": clean(call.speaker, MAX_NAME),
         "arguments": _arguments(proposal, may_edit=not why_no_edit),
         "injected": injected_fields(call.injected),
         "at": proposal.at,
@@ -221,7 +232,8 @@ def argument_lines(call: ProposedCall) -> list[str]:
 def step_data(call: ProposedCall) -> dict[str, Any]:
     """Return a call for programs, with the names of `proposal.step`."""
     item = item_data(call.item)
-    return {"node": call.node, "item": item, "name": call.name, "arguments": json.loads(call.arguments or "null")}
+    data = {"node": call.node, "item": item, "name": call.name, "arguments": json.loads(call.arguments or "null")}
+    return data | {"speaker": call.speaker} if call.speaker else data
 
 
 def item_data(item: object) -> int | str | None:

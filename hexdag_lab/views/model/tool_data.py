@@ -93,6 +93,7 @@ class ToolCallRow(InboxRow):
     """A call that is put to the vote.
 
     Attributes:
+        speaker: The name of the agent that asks; empty if none is known.
         why_person: Why only people decide it, if the policy would not say so.
         done_before: If it differs from what was done, the actions that have run before it.
         status: Its outcome; or else whom it waits for, unless the viewer's yes decides it.
@@ -106,6 +107,7 @@ class ToolCallRow(InboxRow):
         group: Its case's messages, while it waits and if that case is in a group.
     """
 
+    speaker: str
     why_person: str
     done_before: list[str]
     votes: list[CallVote]
@@ -123,10 +125,13 @@ class ToolCallRow(InboxRow):
 class ToolCallsData(TypedDict):
     """The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
 
-    `reworded` has the ids of those that the viewer can settle with one "it was done"."""
+    `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the node
+    and the `speakers` that ask."""
 
     key: str
     node: str
+    speakers: list[str]
+    caller: str
     tool: str
     rows: list[ToolCallRow]
     more: int

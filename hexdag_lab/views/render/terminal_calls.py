@@ -56,6 +56,8 @@ def calls_card(
     for proposal in shown:
         row = call_row(state, proposal, viewer, read)
         name = Text.assemble((proposal.id, "dim"), row["item"] and f" item {row['item']}")
+        if row["speaker"] and len(proposals) > 1:
+            name.append(f" agent {row['speaker']}")
         call = proposal.decided_call or call_of(proposal)
         arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")
         if _is_reworded(proposal):  # the difference says it all

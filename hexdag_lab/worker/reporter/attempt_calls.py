@@ -129,7 +129,7 @@ class CallScope(StepTracker):
         item: The item's position or key. `item_id` identifies its content, and the tool call.
         has_priced_calls: Whether any of its calls has a known price.
         refusals: How often each request was refused, by its digest.
-        askers: By the name of a tool, the speaker whose model has last asked for it.
+        askers: By the name of a tool, the speakers whose models have asked for it, the latest last.
     """
 
     def __init__(
@@ -152,7 +152,7 @@ class CallScope(StepTracker):
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
         self.refusals: dict[str, int] = defaultdict(int)
-        self.askers: dict[str, str] = {}
+        self.askers: dict[str, list[str]] = {}
 
     @property
     def is_private(self) -> bool:
@@ -207,8 +207,7 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
         super().__init__(scope)
         self.scope, self.request = scope, request
-        name = current_speaker() or request.format.speaker(request.body)
-        self.speaker = speaker_for_journal(name, request.secrets) if name else ""
+        self.speaker = current_speaker() or request.format.speaker(request.body)
         self.decision: Decision[MadeResponse | None] = Decision(scope.attempt.link.wait_in_place)
         self.intent: CallIntent | None = None
         self.place = "", 0  # the digest of its request, and its count
@@ -218,8 +217,11 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
 
     def as_own(self, receipt: CallReceipt) -> CallReceipt:
         """Return a receipt, which may be an earlier call's, with what only this caller knows."""
-        self.scope.askers.update(dict.fromkeys(receipt.tools, self.speaker))
-        return replace(receipt, is_private=self.scope.is_private, speaker=self.speaker)
+        askers = self.scope.askers
+        for tool in receipt.tools:
+            askers[tool] = [*(name for name in askers.get(tool, ()) if name != self.speaker), self.speaker]
+        speaker = speaker_for_journal(self.speaker, self.request.secrets) if self.speaker else ""
+        return replace(receipt, is_private=self.scope.is_private, speaker=speaker)
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()

@@ -328,7 +328,7 @@ class StepScope:
         calls = self.calls
         assert calls is not None
         assert calls.place is not None
-        speaker = speaker_for_journal(current_speaker()) or calls.askers.get(fields["name"], "")
+        speaker = speaker_for_journal(current_speaker(calls.askers.get(fields["name"], ())))
         intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, speaker=speaker, **fields)
         handle = StepHandle(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
         calls.attempt.put(handle)

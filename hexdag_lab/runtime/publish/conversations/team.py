@@ -254,7 +254,7 @@ def _excerpts_of(prompts: set[str]) -> dict[str, str]:
     """Return for each system prompt the words with which it parts from the one that is most like it."""
     shared = dict.fromkeys(prompts, 0)
     for one, other in pairwise(sorted(prompts)):
-        length = len(commonprefix([one, other]))
+        length = len(commonprefix([one, other]))  # noqa: RUF071 - they are no paths
         shared[one], shared[other] = max(shared[one], length), length
     return {prompt: _excerpt(prompt, length) for prompt, length in shared.items()}
 

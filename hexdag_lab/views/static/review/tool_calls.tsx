@@ -61,7 +61,7 @@ export function joined(cards: CardData[]): CardData[] {
 function matches(row: ToolCallRow, filter: string): boolean {
   const fields = [...(row.arguments ?? []), ...row.injected, ...(row.item_fields ?? [])];
   const messages = row.group?.unread.map(({ body }) => body) ?? [];
-  const all = [row.item, row.status, ...messages, ...fields.map(({ text }) => text)].join(" ").toLowerCase();
+  const all = [row.item, row.speaker, row.status, ...messages, ...fields.map(({ text }) => text)].join(" ").toLowerCase();
   const words = filter.toLowerCase().split(" ");
   return words.every((word) => all.includes(word));
 }
@@ -104,9 +104,11 @@ export function ToolCalls({ card, calls, acts }: Props) {
   const all = `all ${inSight.length} ${leftOutOf(rows)}`;
   const advice = !calls.more && allowed.every((row) => row.advice === allowed[0]?.advice) && allowed[0]?.advice;
   const hasRepeats = allowed.length > 0 && calls.reworded.length > 0 && Boolean(total > 1 || rows[0]?.item) && !filter;
-  const saidAbove = { advice: Boolean(advice), reworded: hasRepeats ? calls.reworded : [] };
+  const hasOneSpeaker = calls.speakers.length === 1;
+  const saidAbove = { advice: Boolean(advice), reworded: hasRepeats ? calls.reworded : [], speaker: hasOneSpeaker };
   const times = total > 1 ? `, ${total} times` : "";
-  const heading = `${calls.node} ${isOpen ? "wants" : "asked"} to call ${calls.tool}${times}`;
+  const wants = calls.speakers.length > 1 ? "want" : "wants";
+  const heading = `${calls.caller} ${isOpen ? wants : "asked"} to call ${calls.tool}${times}`;
   const facts = [
     `in ${card.run_label}`,
     filter && `${found.length} of ${calls.rows.length} match`,
@@ -189,12 +191,13 @@ export function DecidedCall({ card, calls }: { card: DecidedCard; calls: ToolCal
       onToggle={(event) => setOpened(event.currentTarget.open)}
     >
       <summary>
-        <b class={OUTCOME_TONES[card.state] ?? "dim"}>{row?.status}</b> · {calls.tool} in {calls.node}
+        <b class={OUTCOME_TONES[card.state] ?? "dim"}>{row?.status}</b> · {calls.tool}{" "}
+        {calls.speakers.length > 0 ? "by" : "in"} {calls.caller}
         {row?.item && `, ${row.noun} ${row.item}`}
         {card.run_label && <small class="dim"> in {card.run_label}</small>}
         {!isOpened && <span class="dim call-gist">{gistOf(row?.arguments ?? [], card.state === "APPLIED")}</span>}
       </summary>
-      {isOpened && <Rows rows={calls.rows} unfolded={unfolded} />}
+      {isOpened && <Rows rows={calls.rows} unfolded={unfolded} saidAbove={{ speaker: true }} />}
     </details>
   );
 }
@@ -209,7 +212,7 @@ export function WaitingCall({ tool, row, acts }: { tool: string; row: ToolCallRo
         <b>{tool}</b>
       </code>
       <Conversations.Provider value={null}>
-        <Rows rows={[row]} unfolded={unfolded} edited={edited} acts={acts} saidAbove={{ advice: true }} />
+        <Rows rows={[row]} unfolded={unfolded} edited={edited} acts={acts} saidAbove={{ advice: true, speaker: true }} />
       </Conversations.Provider>
       {row.advice && <p class="warn">{row.advice}</p>}
       {row.barred ? (
@@ -234,7 +237,7 @@ type RowProps = {
   edited?: RowSet;
   acts?: Acts | undefined;
   /** What the card says once, so that its rows need not. */
-  saidAbove?: { advice?: boolean; reworded?: string[] };
+  saidAbove?: { advice?: boolean; reworded?: string[]; speaker?: boolean };
 };
 
 const Rows = ({ rows, ...props }: RowProps & { rows: ToolCallRow[] }) => (
@@ -284,6 +287,7 @@ function VotedRow({
   );
   return (
     <Row row={row} {...props} ticked={row.barred ? undefined : ticked} links={links}>
+      {row.speaker && !saidAbove.speaker && <p class="dim">Asked by agent {row.speaker}</p>}
       {row.group && <EarlierMessages group={row.group} />}
       {row.group && row.group.count > 0 && <UnreadMessages group={row.group} />}
       <div class="opinions">

@@ -1,0 +1,255 @@
+"""Agents have the names that their frameworks know, without a changed line. Each test needs its framework."""
+
+import asyncio
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall, in_turn
+
+pytestmark = pytest.mark.slow
+TASK = "Find out what a mug costs"
+
+
+@pytest.fixture(autouse=True)
+def offline(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("OPENAI_API_KEY", "none")
+    monkeypatch.setenv("CREWAI_DISABLE_VERSION_CHECK", "true")
+    for name in ("OPENAI_AGENTS_DISABLE_TRACING", "OTEL_SDK_DISABLED", "CREWAI_DISABLE_TELEMETRY"):
+        monkeypatch.setenv(name, "true")
+
+
+@hx.tool
+def refund(order: str) -> str:
+    """Pay an order back.
+
+    Args:
+        order: Its number.
+    """
+    return "paid"
+
+
+REFUND = ToolCall("refund", {"order": "A"})
+
+
+def story(work, *answers):
+    """Return the speakers of the calls, and the tools with their speakers, takers and depths."""
+    with ScriptedEndpoint(in_turn(*answers), fresh_ids=True) as model, hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(hx.NodeSpec("work", work)), inputs={"url": model.url})
+        run.wait(120)
+        conversation = run.conversation("work")
+        print(conversation)
+        turns = [turn for turn in conversation.turns if turn.role in ("tool", "action")]
+        assert [action.speaker for action in run.actions] == [turn.speaker for turn in turns if turn.name == "refund"]
+        tools = [(turn.speaker, turn.name, turn.hands_to, turn.depth) for turn in turns]
+        return [call.speaker for call in run.calls], tools
+
+
+def test_openai_agents_hand_over_and_work_as_tools():
+    agents = pytest.importorskip("agents")
+
+    async def work(url):
+        from openai import AsyncOpenAI
+
+        model = agents.OpenAIChatCompletionsModel("gpt-4o", AsyncOpenAI(base_url=url))
+        clerk = agents.Agent("Clerk", model=model, tools=[agents.function_tool(refund)])
+        billing = agents.Agent("Billing Desk", model=model, tools=[clerk.as_tool("ask", "Ask")])
+        triage = agents.Agent("Triage", model=model, handoffs=[billing])
+        return (await agents.Runner.run(triage, "My mug is broken.")).final_output
+
+    script = ToolCall("transfer_to_billing_desk"), ToolCall("ask", {"input": TASK}), REFUND, "Paid.", "Sorry."
+    speakers, tools = story(work, *script)
+    assert speakers == ["Triage", "Billing Desk", "Clerk", "Clerk", "Billing Desk"]
+    assert tools == [
+        ("Triage", "transfer_to_billing_desk", "Billing Desk", 0),
+        ("Billing Desk", "ask", "", 0),
+        ("Clerk", "refund", "", 1),
+    ]
+
+
+def test_a_pydantic_ai_agent_delegates():
+    pydantic_ai = pytest.importorskip("pydantic_ai")
+
+    def work(url):
+        from pydantic_ai.models.openai import OpenAIChatModel
+        from pydantic_ai.providers.openai import OpenAIProvider
+
+        model = OpenAIChatModel("gpt-4o", provider=OpenAIProvider(base_url=url))
+        clerk = pydantic_ai.Agent(model, name="clerk", tools=[refund])
+        support = pydantic_ai.Agent(model, name="support")
+
+        @support.tool_plain
+        async def ask(task: str) -> str:
+            return (await clerk.run(task)).output
+
+        return asyncio.run(support.run("My mug is broken.")).output
+
+    speakers, tools = story(work, ToolCall("ask", {"task": TASK}), REFUND, "Paid.", "Sorry.")
+    assert speakers == ["support", "clerk", "clerk", "support"]
+    assert tools == [("support", "ask", "", 0), ("clerk", "refund", "", 1)]
+
+
+def chat_model(url):
+    from langchain_openai import ChatOpenAI
+
+    return ChatOpenAI(model="gpt-4o", base_url=url)
+
+
+def test_a_langgraph_supervisor_gets_its_turn_back():
+    supervisor = pytest.importorskip("langgraph_supervisor")
+
+    def work(url):
+        from langchain.agents import create_agent
+
+        billing = create_agent(chat_model(url), [refund], name="billing")
+        team = supervisor.create_supervisor([billing], model=chat_model(url), prompt="Lead.").compile()
+        return team.invoke({"messages": [("user", "My mug is broken.")]})["messages"][-1].content
+
+    speakers, tools = story(work, ToolCall("transfer_to_billing"), REFUND, "Paid.", "Sorry.")
+    assert speakers == ["supervisor", "billing", "billing", "supervisor"]
+    assert tools == [
+        ("supervisor", "transfer_to_billing", "billing", 0),
+        ("billing", "refund", "", 0),
+        ("billing", "transfer_back_to_supervisor", "supervisor", 0),
+    ]
+
+
+def test_a_langgraph_swarm_hands_over():
+    swarm = pytest.importorskip("langgraph_swarm")
+
+    def work(url):
+        from langchain.agents import create_agent
+
+        ann = create_agent(chat_model(url), [swarm.create_handoff_tool(agent_name="Bo")], name="Ann")
+        bo = create_agent(chat_model(url), [refund], name="Bo")
+        team = swarm.create_swarm([ann, bo], default_active_agent="Ann").compile()
+        return team.invoke({"messages": [("user", "My mug is broken.")]})["messages"][-1].content
+
+    speakers, tools = story(work, ToolCall("transfer_to_bo"), REFUND, "Paid.")
+    assert (speakers, tools[0]) == (["Ann", "Bo", "Bo"], ("Ann", "transfer_to_bo", "Bo", 0))
+
+
+def test_autogen_has_a_swarm_and_an_agent_as_a_tool():
+    pytest.importorskip("autogen_agentchat")
+
+    async def work(url):
+        from autogen_agentchat.agents import AssistantAgent
+        from autogen_agentchat.teams import Swarm
+        from autogen_agentchat.tools import AgentTool
+        from autogen_ext.models.openai import OpenAIChatCompletionClient
+
+        client = OpenAIChatCompletionClient(model="gpt-4o", base_url=url)
+        clerk = AssistantAgent("clerk", client, tools=[refund])
+        billing = AssistantAgent("billing", client, tools=[AgentTool(clerk)])
+        triage = AssistantAgent("triage", client, handoffs=["billing"])
+        return len((await Swarm([triage, billing], max_turns=2).run(task="My mug is broken.")).messages)
+
+    speakers, tools = story(work, ToolCall("transfer_to_billing"), ToolCall("clerk", {"task": TASK}), REFUND)
+    assert speakers == ["triage", "billing", "clerk"]
+    assert tools == [
+        ("triage", "transfer_to_billing", "billing", 0),
+        ("billing", "clerk", "", 0),
+        ("clerk", "refund", "", 1),
+    ]
+
+
+def test_smolagents_manage_an_agent():
+    smolagents = pytest.importorskip("smolagents")
+
+    def work(url):
+        model = smolagents.OpenAIServerModel("gpt-4o", api_base=url)
+        clerk = smolagents.ToolCallingAgent([], model, name="clerk", description="Knows prices.")
+        return smolagents.ToolCallingAgent([], model, name="boss", managed_agents=[clerk]).run("My mug is broken.")
+
+    answers = (ToolCall("final_answer", {"answer": text}) for text in ("Four euros", "Sorry"))
+    speakers, tools = story(work, ToolCall("clerk", {"task": TASK}), *answers)
+    assert speakers == ["boss", "clerk", "boss"]
+    assert tools == [("boss", "clerk", "", 0), ("clerk", "final_answer", "", 1), ("boss", "final_answer", "", 0)]
+
+
+def test_ag2_agents_chat():
+    autogen = pytest.importorskip("autogen")
+
+    def work(url):
+        config = {"config_list": [{"model": "gpt-4o", "base_url": url, "api_key": "none"}]}
+        ann, bo = (autogen.ConversableAgent(name, llm_config=config, human_input_mode="NEVER") for name in ("ann", "bo"))
+        return ann.initiate_chat(bo, message="Hello", max_turns=2).summary
+
+    assert story(work, "One", "Two", "Three")[0] == ["bo", "ann", "bo"]
+
+
+def test_semantic_kernel_has_agents_as_plugins():
+    pytest.importorskip("semantic_kernel")
+
+    async def work(url):
+        from openai import AsyncOpenAI
+        from semantic_kernel.agents import ChatCompletionAgent
+        from semantic_kernel.connectors.ai.open_ai import OpenAIChatCompletion
+
+        service = OpenAIChatCompletion("gpt-4o", async_client=AsyncOpenAI(base_url=url))
+        billing = ChatCompletionAgent(service=service, name="Billing", instructions="Handle money.")
+        triage = ChatCompletionAgent(service=service, name="Triage", instructions="Sort.", plugins=[billing])
+        return str(await triage.get_response("My mug is broken."))
+
+    speakers, tools = story(work, ToolCall("Billing-Billing", {"messages": TASK}), "Four euros.", "Sorry.")
+    assert (speakers, tools) == (["Triage", "Billing", "Triage"], [("Triage", "Billing-Billing", "", 0)])
+
+
+def test_camel_agents_have_their_roles():
+    pytest.importorskip("camel")
+
+    def work(url):
+        from unittest.mock import Mock
+
+        from camel.agents import ChatAgent
+        from camel.messages import BaseMessage
+        from camel.models import ModelFactory
+
+        counter = Mock(count_tokens_from_messages=len)  # the real one downloads its tables
+        model = ModelFactory.create("openai", "gpt-4o", url=url, token_counter=counter)
+        for role in ("Writer", "Critic"):
+            ChatAgent(BaseMessage.make_assistant_message(role, "Help."), model=model).step("Hello")
+
+    assert story(work, "One", "Two")[0] == ["Writer", "Critic"]
+
+
+def test_langroid_agents_have_their_names(monkeypatch):
+    langroid = pytest.importorskip("langroid")
+    monkeypatch.setattr(langroid.ChatAgent, "chat_num_tokens", lambda *_: 1)
+
+    def work(url):
+        llm = langroid.language_models.OpenAIGPTConfig(chat_model="gpt-4o", api_base=url, stream=False)
+        for name in ("Writer", "Critic"):
+            langroid.ChatAgent(langroid.ChatAgentConfig(name=name, llm=llm, parsing=None)).llm_response(f"Hi {name}")
+
+    assert story(work, "One", "Two")[0] == ["Writer", "Critic"]
+
+
+def test_a_crew_has_its_roles():
+    crewai = pytest.importorskip("crewai")
+
+    def work(url):
+        llm = crewai.LLM(model="gpt-4o", base_url=url)
+        team = [crewai.Agent(role=role, goal="Help", backstory="None", llm=llm) for role in ("Writer", "Critic")]
+        tasks = [crewai.Task(description=TASK, expected_output="A price", agent=agent) for agent in team]
+        return crewai.Crew(agents=team, tasks=tasks, tracing=False).kickoff().raw
+
+    assert story(work, "Final Answer: 4")[0] == ["Writer", "Critic"]
+
+
+def test_google_adk_transfers():
+    pytest.importorskip("google.adk")
+
+    async def work(url):
+        from google.adk.agents import Agent
+        from google.adk.labs.openai import OpenAILlm
+        from google.adk.runners import InMemoryRunner
+        from openai import AsyncOpenAI
+
+        model = OpenAILlm(model="gpt-4o", client=AsyncOpenAI(base_url=url))
+        triage = Agent(name="triage", model=model, sub_agents=[Agent(name="billing", model=model, tools=[refund])])
+        return len(await InMemoryRunner(triage).run_debug("My mug is broken.", quiet=True))
+
+    speakers, tools = story(work, ToolCall("transfer_to_agent", {"agent_name": "billing"}), REFUND, "Paid.")
+    assert (speakers, tools[0]) == (["triage", "billing", "billing"], ("triage", "transfer_to_agent", "billing", 0))
