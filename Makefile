@@ -124,15 +124,16 @@ test-model-clients: install ## the newest libraries that call models
 test-frameworks: install ## tools under the newest agent frameworks
 	@sh .ci/frameworks
 	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py \
-		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py tests/queues/groups/test_listening_agents.py
+		tests/tools/test_tool_objects.py tests/worker/test_model_settings.py tests/queues/groups/test_listening_agents.py \
+		tests/tools/test_framework_speakers.py
 	.venv-more-frameworks/bin/python -m pytest --timeout 600 tests/model_calls/test_bedrock.py \
 		tests/model_calls/test_uncounted.py tests/tools/test_unlisted.py tests/worker/test_unlisted_frameworks.py
 	@# CAMEL and Langroid bring the oldest psutil and rich that we allow.
 	.venv-teams/bin/python -m pytest --timeout 600 tests/views/test_terminal.py tests/cli/test_users_text.py \
-		tests/test_systems.py tests/runtime/pools/test_head_start.py
+		tests/test_systems.py tests/runtime/pools/test_head_start.py tests/tools/test_framework_speakers.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
-		tests/agents/test_hosts.py
+		tests/agents/test_hosts.py tests/tools/test_framework_speakers.py
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/worker/test_global_agents.py -k crewai
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd

@@ -11,7 +11,7 @@ from hashlib import sha256
 
 from hexdag_lab.core.base.field_types import encodable
 from hexdag_lab.core.base.frozen import FrozenDict
-from hexdag_lab.core.base.safe_text import clean
+from hexdag_lab.core.base.safe_text import clean, safe
 from hexdag_lab.core.base.secrets import masked_known, masked_text, secrets_among
 from hexdag_lab.core.base.wording import shortened
 from hexdag_lab.core.runs.model_calls import FREE, CallIntent, CallReceipt, ModelRoute, Models
@@ -36,7 +36,7 @@ def speaker_for_journal(name: str, secrets: Iterable[str] = ()) -> str:
     if not name:
         return ""
     known = [*secrets, *secrets_among(os.environ)]
-    return encodable(clean(masked_text(masked_known(name, known)), MAX_SPEAKER))
+    return encodable(clean(masked_text(masked_known(safe(name), known)), MAX_SPEAKER))
 
 
 def reservation_for(request: ModelRequest, models: Models) -> Fraction | None:

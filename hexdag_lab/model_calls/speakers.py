@@ -96,21 +96,23 @@ def _name_in_frame(frame: FrameType, path: str) -> str | None:
 
 
 def _callers() -> Iterator[FrameType]:
-    """Yield the frames from the innermost on. Below a task are not those that wait for it, but the event loop's."""
-    frame: FrameType | None = sys._getframe()
+    """Yield the frames from the innermost on. A task is called by the one that awaits it, and not by the event loop."""
+    loop = asyncio._get_running_loop()
+    task = None if loop is None else asyncio.current_task(loop)
+    first_of_task = None if task is None else getattr(task.get_coro(), "cr_frame", None)
+    frame: FrameType | None = sys._getframe(1)
     while frame is not None:
-        if frame.f_globals.get("__name__") == "asyncio.events":
-            yield from reversed(_frames_awaiting_task())
-            return
         yield frame
+        if frame is first_of_task:
+            yield from reversed(_frames_awaiting(task))
+            return
         frame = frame.f_back
 
 
-def _frames_awaiting_task() -> list[FrameType]:
-    """AutoGen sends each request in a task of its own, and has its agent in no context variable."""
+def _frames_awaiting(task: Any) -> list[FrameType]:
+    """Return the frames of the task that awaits this one. AutoGen sends each request in a task of its own."""
     frames: list[FrameType | None] = []
     with suppress(Exception):
-        task: Any = asyncio.current_task()
         waiters = (getattr(callback, "__self__", None) for callback, _ in task._callbacks)
         awaited: object = next(waiter for waiter in waiters if isinstance(waiter, asyncio.Task)).get_coro()
         while True:

@@ -1,6 +1,7 @@
 """Agents have the names that their frameworks know, without a changed line. Each test needs its framework."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
@@ -39,7 +40,6 @@ def story(work, *answers):
         run = lab.start(hx.Dag.of(hx.NodeSpec("work", work)), inputs={"url": model.url})
         run.wait(120)
         conversation = run.conversation("work")
-        print(conversation)
         turns = [turn for turn in conversation.turns if turn.role in ("tool", "action")]
         assert [action.speaker for action in run.actions] == [turn.speaker for turn in turns if turn.name == "refund"]
         tools = [(turn.speaker, turn.name, turn.hands_to, turn.depth) for turn in turns]
@@ -173,7 +173,9 @@ def test_ag2_agents_chat():
 
     def work(url):
         config = {"config_list": [{"model": "gpt-4o", "base_url": url, "api_key": "none"}]}
-        ann, bo = (autogen.ConversableAgent(name, llm_config=config, human_input_mode="NEVER") for name in ("ann", "bo"))
+        ann, bo = (
+            autogen.ConversableAgent(name, llm_config=config, human_input_mode="NEVER") for name in ("ann", "bo")
+        )
         return ann.initiate_chat(bo, message="Hello", max_turns=2).summary
 
     assert story(work, "One", "Two", "Three")[0] == ["bo", "ann", "bo"]
@@ -200,8 +202,6 @@ def test_camel_agents_have_their_roles():
     pytest.importorskip("camel")
 
     def work(url):
-        from unittest.mock import Mock
-
         from camel.agents import ChatAgent
         from camel.messages import BaseMessage
         from camel.models import ModelFactory
@@ -215,13 +215,15 @@ def test_camel_agents_have_their_roles():
 
 
 def test_langroid_agents_have_their_names(monkeypatch):
+    tiktoken = pytest.importorskip("tiktoken")
+    for name in ("get_encoding", "encoding_for_model"):  # they download their tables
+        monkeypatch.setattr(tiktoken, name, lambda _: Mock(encode=lambda text, **_: text.split(), decode=" ".join))
     langroid = pytest.importorskip("langroid")
-    monkeypatch.setattr(langroid.ChatAgent, "chat_num_tokens", lambda *_: 1)
 
     def work(url):
         llm = langroid.language_models.OpenAIGPTConfig(chat_model="gpt-4o", api_base=url, stream=False)
         for name in ("Writer", "Critic"):
-            langroid.ChatAgent(langroid.ChatAgentConfig(name=name, llm=llm, parsing=None)).llm_response(f"Hi {name}")
+            langroid.ChatAgent(langroid.ChatAgentConfig(name=name, llm=llm)).llm_response(f"Hi {name}")
 
     assert story(work, "One", "Two")[0] == ["Writer", "Critic"]
 

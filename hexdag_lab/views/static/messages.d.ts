@@ -1657,11 +1657,14 @@ export interface FixData {
 /**
  * The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
  *
- * `reworded` has the ids of those that the viewer can settle with one "it was done".
+ * `reworded` has the ids of those that the viewer can settle with one "it was done". `caller` names the node
+ * and the `speakers` that ask.
  */
 export interface ToolCallsData {
   key: string;
   node: string;
+  speakers: string[];
+  caller: string;
   tool: string;
   rows: ToolCallRow[];
   more: number;
@@ -1672,6 +1675,7 @@ export interface ToolCallsData {
  * A call that is put to the vote.
  *
  * Attributes:
+ *     speaker: The name of the agent that asks; empty if none is known.
  *     why_person: Why only people decide it, if the policy would not say so.
  *     done_before: If it differs from what was done, the actions that have run before it.
  *     status: Its outcome; or else whom it waits for, unless the viewer's yes decides it.
@@ -1692,6 +1696,7 @@ export interface ToolCallRow {
   arguments: ArgumentData[] | null;
   injected: FieldData[];
   at: number;
+  speaker: string;
   why_person: string;
   done_before: string[];
   votes: CallVote[];

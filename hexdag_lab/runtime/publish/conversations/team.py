@@ -262,9 +262,10 @@ def _excerpts_of(prompts: set[str]) -> dict[str, str]:
 def _excerpt(prompt: str, shared: int) -> str:
     if not prompt[shared:].strip():  # the other one only says more
         shared = 0
+    shared = len(prompt) - len(prompt[shared:].lstrip())
     sentence = max((end.end() for end in _SENTENCE_END.finditer(prompt, 0, shared)), default=0)
     is_near = shared - sentence <= MAX_LEAD_IN
     start = sentence if is_near else max(sentence, prompt.rfind(" ", 0, shared) + 1)
-    end = _SENTENCE_END.search(prompt, len(prompt) - len(prompt[shared:].lstrip()))
+    end = _SENTENCE_END.search(prompt, shared)
     words = prompt[start : None if end is None else end.start()]
     return clean(("" if is_near else "…") + masked_text(words), MAX_EXCERPT)
