@@ -244,6 +244,7 @@ def test_the_next_leader_has_the_new_rules_and_the_audit_passes(tmp_path, book, 
         desk.wait(PATIENCE)
     report = audit(store, "desk")
     assert (report.findings, lines(book, "refund")) == ((), ["refund T1 500"])
+    assert report.outcomes["desk/p1"].change == "change who decides calls"
     assert any("the rules of desk/p1 hold" in note for note in report.notes)
 
 

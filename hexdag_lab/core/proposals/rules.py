@@ -25,9 +25,9 @@ class NewRules:
 
     def __str__(self) -> str:
         subjects = {
+            "the catalog": self.operations,
             "who decides changes": self.policy,
             "who decides calls": self.tool_policy,
-            "the catalog": self.operations,
         }
         return f"change {listed([subject for subject, value in subjects.items() if value is not None])}"
 

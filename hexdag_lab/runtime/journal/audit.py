@@ -191,7 +191,7 @@ def _change_of(state: RunState, proposal: Proposal) -> str:
         return title_of(state, proposal)
     if _is_private_call(state, proposal):
         return proposal.without_call_text().summary
-    return proposal.summary if proposal.kind in ("study", "tool_call") else proposal.changeset.summary
+    return proposal.summary if proposal.kind in ("study", "rules", "tool_call") else proposal.changeset.summary
 
 
 def _with_study(report: AuditReport, study: AuditReport, disagreements: tuple[AuditFinding, ...]) -> AuditReport:

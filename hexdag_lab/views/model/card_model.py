@@ -192,6 +192,8 @@ def _effect(state: RunState, proposal: Proposal) -> str:
     """One line on what applying the proposal does to the run."""
     if changes_queue(state, proposal):
         return f"applies to {NEW_CASES}"
+    if proposal.new_rules is not None:
+        return "applies at once, and the code stays as it is"
     effect = proposal.effect
     if effect is None:
         return f"the run may use {proposal.increase} more" if proposal.raises else ""

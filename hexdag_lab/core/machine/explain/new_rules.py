@@ -12,6 +12,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.proposals.rules import QueueRules
 from hexdag_lab.core.votes.policies.custom import OwnPolicy
+from hexdag_lab.core.votes.policies.people import Owners
 from hexdag_lab.core.votes.policy import Both, Either, Policy
 
 from .alert import Alert
@@ -69,6 +70,9 @@ def _spell(policy: Policy) -> str:
     if isinstance(policy, Both | Either):
         parts = (f"({_spell(part)})" if isinstance(part, Both | Either) else _spell(part) for part in policy.parts)
         return (" & " if isinstance(policy, Both) else " | ").join(parts)
+    if isinstance(policy, Owners):
+        owners = {pattern: list(names) for pattern, names in policy.of.items()}
+        return f"Owners({owners}, more={policy.more})" if policy.more else f"Owners({owners})"
     if isinstance(policy, OwnPolicy):
         return f"{policy.name}, whose code this card cannot show"
     return repr(policy)

@@ -99,7 +99,8 @@ def refusal_to_try(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None or not proposal.changes_graph:
         verb = "tried out" if m.cases is None else "tested"
         text = f"{proposal.id} is {proposal.state}, and only an open proposal that changes the graph can be {verb}"
-        return AlreadyDecided(text, rule="decided", fix="propose it again")
+        fix = "vote on it as it is" if proposal.state is ProposalState.OPEN else "propose it again"
+        return AlreadyDecided(text, rule="decided", fix=fix)
     if m.seen and m.seen != proposal.seen:
         return signatures.moved_on(proposal, "try it")
     if m.cases is not None and m.by == state.owner:  # or nobody could start the test that several voters wait for
