@@ -85,15 +85,14 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
       open=${()=>go({page:"Review",proposal:card.id})}
     />`,list2=[...cards.map(card=>drawn3(card,{compact:!0})),data.of_others.length>0&&m2`<h3 key="others">${others} ${others===1?"waits":"wait"} for others</h3>`,m2`<${Questions} key="questions" all=${data.questions.filter(asked=>!isOwn(asked))} acts=${acts} />`,...data.cards.filter(card=>!isOwn(card)).map(card=>drawn3(card,{compact:!0})),expired.length>0&&m2`<h3 key="expired">Expired, and still possible</h3>`,...expired.map(card=>drawn3(card,{compact:!0,folded:!card.may_vote})),decided.length>0&&m2`<h3 key="decided">Decided today</h3>`,m2`<${AllDecidedCalls} key="calls" cards=${decided} />`,...decided.map(card=>drawn3(card))],all=`Approve all ${together.length} that only add nodes from the catalog, and that nobody opposes`;return m2`<main class="page">
     <header>
-      <h2>
-        ${count3?`${count3} ${count3===1?"decision waits":"decisions wait"}`:nothing}
-      </h2>
+      <h2>${count3?`${count3} ${count3===1?"decision waits":"decisions wait"}`:nothing}</h2>
       ${cards.length>0&&m2`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
       ${together.length>1&&m2`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said&&m2`<p role="status" class="bad">${said}</p>`}
     <${Questions} all=${data.questions.filter(isOwn)} acts=${acts} />
-    ${count3+others===0&&m2`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list2}
+    ${count3+others===0&&m2`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`}
+    ${list2}
   </main>`}function wish({by,text:text4,shown,ago:ago2}){return m2`<p><b>${by}</b> ${text4} ${shown&&m2`<${Chip} text="shown" />`} <span class="dim">${ago2}</span></p>`}function Conflict({conflict:{title,kind,text:text4,sides,choices},choose}){return m2`<article class="conflict" aria-label=${`Conflict: ${title}`}>
     <h4>${title} <${Chip} tone="needs" text=${kind} /></h4>
     <p class="dim">${text4}</p>

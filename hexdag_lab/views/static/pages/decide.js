@@ -60,14 +60,13 @@ export function Decide({ data, acts, go }) {
   const all = `Approve all ${together.length} that only add nodes from the catalog, and that nobody opposes`;
   return html`<main class="page">
     <header>
-      <h2>
-        ${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}
-      </h2>
+      <h2>${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : nothing}</h2>
       ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
     <${Questions} all=${data.questions.filter(isOwn)} acts=${acts} />
-    ${count + others === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
+    ${count + others === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`}
+    ${list}
   </main>`;
 }
