@@ -118,10 +118,10 @@ class AddressWatch:
             names = getattr(imported.get(module), "__dict__", {})
             if variable not in names:
                 continue
-            found = {fact.path: fact for fact in _addresses_in(module, variable, names[variable])}
+            here = {fact.path: fact for fact in _addresses_in(module, variable, names[variable])}
             for fact in self._expected.pop((module, variable), ()):
-                if found.get(fact.path, fact).digest != fact.digest:  # an empty address is no difference
-                    self._warn(_describe(fact, found[fact.path]))
+                if here.get(fact.path, fact).digest != fact.digest:  # an empty address is no difference
+                    self._warn(_describe(fact, here[fact.path]))
                     break
 
 

@@ -7,7 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.dag.code.display.long_texts import with_texts_on_lines
 from hexdag_lab.core.dag.code.identity.clients.unordered import unordered_digest
-from hexdag_lab.lab.connection.last_call import load_last_call, save_last_call
+from hexdag_lab.lab.connection.last_call import load_last_call, note_bare_digests
 from tests.worker.notebook_cells import new_notebook
 
 IMPORTS = "import hexdag_lab as hx\nfrom pydantic_ai import Agent"
@@ -66,9 +66,9 @@ class Notebook:
         return [proposal.diff for proposal in self.desk.inbox()]
 
     def as_of_old_release(self):
-        last = load_last_call(self.lab._connection, "ap")
-        bare = {digest: both.split()[0] for digest, both in last.bare.items()}
-        save_last_call(self.lab._connection, "ap", last._replace(bare=bare))
+        connection, state = self.lab._connection, self.desk.state
+        both = load_last_call(connection, state).bare[state.dag.nodes["match"].digest.hex()]
+        note_bare_digests(connection, "ap", state.dag, {"match": both.split()[0]})
 
 
 @pytest.fixture

@@ -275,7 +275,8 @@ class _Slice:
         elif not statement.calls or isinstance(statement.tree, ast.ClassDef):
             self._replay(name, at)
         else:
-            raise NotRebuildable(f"`{name}` has changed since `{self._name}` was made")
+            fix = f"in a notebook, run the cell of `{self._name}` again"
+            raise NotRebuildable(f"`{name}` has changed since `{self._name}` was made ({fix})")
 
     def _need_submodules(self, statement: PastStatement) -> None:
         """Add `a.b` for `a.b.c()`, since `import a` alone may not load it."""
