@@ -547,7 +547,8 @@ class _Pickler(Pickler):
         self.has_objects = False  #: without any, the copy cannot differ
         self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
-        self._variables: list[tuple[str, Any]] = []  # the globals and closure variables of the functions so far
+        self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
+        self._closures: list[tuple[str, Any]] = []
         self.local_names: dict[str, str] = {}  #: the closure variables, each with the function that uses it
 
     def reducer_override(self, obj: Any) -> Any:
@@ -595,7 +596,7 @@ class _Pickler(Pickler):
         if not is_own_code(fn):
             return
         closure = cells_of(fn)
-        self._variables += closure.items()
+        self._closures += closure.items()
         self.local_names |= dict.fromkeys(closure, fn.__name__)
         slots["__globals__"] = {name: _named(name, value, value) for name, value in slots["__globals__"].items()}
         if closure:
@@ -627,10 +628,11 @@ class _Pickler(Pickler):
         return None  # any other is still tried, since cloudpickle can do more than `is_client` knows
 
     def culprit(self) -> str:
-        """After an error, the name of the global that cannot be pickled; empty if it was something else."""
+        """After an error, the name of the variable that cannot be pickled; empty if it was something else."""
         latest_first = self._variables[::-1]
         # A function comes last: it is the culprit only through its decorator or its closure.
-        for name, value in sorted(latest_first, key=lambda variable: callable(variable[1])):
+        latest_first.sort(key=lambda variable: callable(variable[1]))
+        for name, value in [*latest_first, *self._closures[::-1]]:  # the user knows a global better
             try:
                 if not isinstance(value, ModuleType):
                     _Pickler(io.BytesIO(), None, self._reading).dump(value)
