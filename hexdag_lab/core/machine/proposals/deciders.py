@@ -44,16 +44,16 @@ def say_changes(state: RunState, old: QueueRules, new: QueueRules) -> list[SayCh
         "calls": (ToolVote(old.tool_policy), ToolVote(new.tool_policy)),
         "changes": (old.policy, new.policy),
     }
-    found: list[SayChange] = []
+    changes: list[SayChange] = []
     for subject, (old_policy, new_policy) in policies.items():
         groups: dict[tuple[tuple[str, ...], tuple[str, ...]], list[str]] = {}
         for node in sorted(state.dag.nodes) if old_policy != new_policy else ():
-            before = _awaited(state, old_policy, (node,))
-            after = _awaited(state, new_policy, (node,))
+            before = _awaited_voters(state, old_policy, (node,))
+            after = _awaited_voters(state, new_policy, (node,))
             if before != after:
                 groups.setdefault((before, after), []).append(node)
-        found += [SayChange(subject, tuple(nodes), *deciders) for deciders, nodes in groups.items()]
-    return found
+        changes += [SayChange(subject, tuple(nodes), *deciders) for deciders, nodes in groups.items()]
+    return changes
 
 
 def who_loses_a_say(changes: list[SayChange]) -> tuple[str, ...]:
@@ -62,7 +62,7 @@ def who_loses_a_say(changes: list[SayChange]) -> tuple[str, ...]:
 
 def rule_keepers(state: RunState) -> tuple[str, ...]:
     """Return the owner and the people who decide calls. New rules need the yes of one of them."""
-    awaited = _awaited(state, state.tools.vote, tuple(sorted(state.dag.nodes)))
+    awaited = _awaited_voters(state, state.tools.vote, tuple(sorted(state.dag.nodes)))
     people = (name for name in awaited if name in state.seats and state.seats[name].human)
     return tuple(sorted({state.owner, *people}))
 
@@ -76,12 +76,12 @@ def absent_owners(state: RunState, policy: Policy) -> list[str]:
 
 def rule_checks(state: RunState, new: NewRules) -> tuple[Check, ...]:
     """Return the reasons why new rules would leave the queue without a decider."""
-    found: list[Check] = []
+    broken: list[Check] = []
     if new.policy is not None:
-        found += _check_policy(state, "policy", new.policy, proposers=_voters(state))
+        broken += _check_policy(state, "policy", new.policy, proposers=_voters(state))
     if new.tool_policy is not None:
-        found += _check_policy(state, "tool_policy", new.tool_policy, proposers=[EXECUTOR])
-    return tuple(found)
+        broken += _check_policy(state, "tool_policy", new.tool_policy, proposers=[EXECUTOR])
+    return tuple(broken)
 
 
 def _check_policy(state: RunState, option: str, policy: Policy, *, proposers: list[str]) -> Iterator[Check]:
@@ -118,5 +118,5 @@ def _electorate(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> Elec
     return Electorate(seats, EXECUTOR, state.owner, state.at, HIGH_COST, additive=False, touches=nodes, earned=earned)
 
 
-def _awaited(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> tuple[str, ...]:
+def _awaited_voters(state: RunState, policy: Policy, nodes: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(sorted(policy.evaluate({}, _electorate(state, policy, nodes), state.at).needs))
