@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -17,6 +18,7 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine.proposals.signatures import voted_on
 from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.model_calls.formats.format import ModelAnswer, PromptPart, ToolUse
+from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.runtime.publish.conversations.call_content import CallContent
 from hexdag_lab.runtime.publish.conversations.conversation import in_reading_order
 from hexdag_lab.runtime.publish.conversations.transcript import Transcript
@@ -131,6 +133,17 @@ def test_agents_that_are_tools_stand_below_their_own_calls_and_above_the_results
     assert {turn.speaker for turn in turns if turn.depth} == {"search"}
 
 
+def test_an_agent_that_remembers_stands_below_each_of_its_calls():
+    oslo, rome = tool("search", "1", city="Oslo"), tool("search", "2", city="Rome")
+    turns = turns_of(
+        call("Plan.", user("q"), asks=[oslo]),
+        call("Search.", user("Oslo"), says="rain"),
+        call("Plan.", user("q"), *told(oslo, "rain"), asks=[rome]),
+        call("Search.", user("Oslo"), PromptPart("assistant", "rain"), user("Rome"), says="sun"),
+    )
+    assert [(turn.depth, turn.text) for turn in turns[-2:]] == [(1, "Rome"), (1, "sun")]
+
+
 def test_an_agent_that_works_side_by_side_is_not_inside_the_tool_of_another():
     use = tool("find", order="A")
     turns = turns_of(
@@ -229,6 +242,8 @@ def test_a_request_names_the_agent_whose_model_has_asked_and_a_members_name_deci
         records = [state.proposals[each.id] for each in (first, second)]
         assert heading_of(records) == f"agents {ME} and billing in work want to call refund, 2 times"
         assert calls_data(state, records[1:], ME)["caller"] == "agent billing in work"
+        (notice,) = notices(state, state.at)
+        assert re.match(rf"agent ({ME}|billing) in work proposes: call refund", as_message(notice.body)[1])
         assert voted_on(records[0]) == voted_on(replace(records[0], call=replace(records[0].call, speaker="")))
         for each in (first, second):
             each.vote(ME, "approve")

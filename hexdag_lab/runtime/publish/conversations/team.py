@@ -38,7 +38,7 @@ class _Speaker:
 
 
 @dataclass(eq=False)
-class _Thread:
+class _Dialogue:
     """The calls that go on from one first prompt. `tool` is the turn inside which they are made."""
 
     first: int
@@ -53,7 +53,7 @@ class Team:
         self._turns = turns
         self._speakers: dict[tuple[str, str, str], _Speaker] = {}  # by recorded name, model and system prompt
         self._speaker_of: dict[int, _Speaker] = {}
-        self._thread_of: dict[int, _Thread] = {}
+        self._dialogue_of: dict[int, _Dialogue] = {}
         self._latest_of: dict[_Speaker, int] = {}  # its latest answer
         self._latest_at: dict[int, int] = {}  # the latest answer, by the depth of its step
         self._marked_at: dict[int, int] = {}  # likewise, the latest call of a marked tool
@@ -70,27 +70,29 @@ class Team:
         if follows < 0 and (content.has_stored_history or any(part.role == "assistant" for part in content.parts)):
             follows = self._latest_of.get(speaker, -1)  # its framework has rewritten the history
         outer = self._marked_at.get(step.depth - 1)
-        thread = self._thread_of.get(follows)
-        if thread is None or self._turns[follows].depth != step.depth:
-            thread = _Thread(answer, outer)
+        dialogue = self._dialogue_of.get(follows)
+        # An agent may remember its work for an earlier call of its tool.
+        is_open = dialogue is not None and (dialogue.tool == outer or dialogue.tool in self._unmarked)
+        if dialogue is None or not is_open or self._turns[follows].depth != step.depth:
+            dialogue = _Dialogue(answer, outer)
         for number in new:
-            self._speaker_of[number], self._thread_of[number] = speaker, thread
+            self._speaker_of[number], self._dialogue_of[number] = speaker, dialogue
         if before >= 0:
-            self._note_handoff(thread if thread.first < answer else self._thread_of[before], thread, speaker)
+            self._note_handoff(dialogue if dialogue.first < answer else self._dialogue_of[before], dialogue, speaker)
             self._note_returns(range(new.start, answer), self._speaker_of[before], speaker)
-        for number in thread.asked:
+        for number in dialogue.asked:
             self._unmarked.pop(number, None)
-        if thread.tool == outer:
-            self._find_caller(thread, speaker, content, answer)
-        thread.asked = list(range(answer + 1, new.stop))
+        if dialogue.tool == outer:
+            self._find_caller(dialogue, speaker, content, answer)
+        dialogue.asked = list(range(answer + 1, new.stop))
         self._latest_of[speaker] = self._latest_at[step.depth] = answer
 
     def note_step(self, number: int, step: RecordedStep) -> None:
         """Take a step that is no answer of a model."""
         latest = self._latest_at.get(step.depth, -1)
         outer = self._marked_at.get(step.depth - 1)
-        if number not in self._thread_of:
-            self._thread_of[number] = _Thread(number, outer)
+        if number not in self._dialogue_of:
+            self._dialogue_of[number] = _Dialogue(number, outer)
             if speaker := self._speaker_of.get(outer if latest < 0 and outer is not None else latest):
                 self._speaker_of[number] = speaker
         known = self._speaker_of.get(number)
@@ -124,15 +126,15 @@ class Team:
     def _named(self, name: str) -> _Speaker | None:
         return next((each for each in reversed(self._speakers.values()) if each.name == name), None)
 
-    def _note_handoff(self, earlier: _Thread, thread: _Thread, speaker: _Speaker) -> None:
+    def _note_handoff(self, earlier: _Dialogue, dialogue: _Dialogue, speaker: _Speaker) -> None:
         """A tool hands over if its name says so, or if another agent with a name goes on from its result."""
         calls = [number for number in earlier.asked if self._speaker_of[number] is not speaker]
         targets = {number: _target_of(self._turns[number]) for number in calls}
         meant = [number for number in calls if targets[number] and _is_same_name(targets[number], speaker.name)]
         harmless = [number for number in calls if self._turns[number].role != "action"]
-        if thread is earlier or not speaker.name:  # a filter may have emptied the history
+        if dialogue is earlier or not speaker.name:  # a filter may have emptied the history
             meant += [number for number in harmless if targets[number]]
-        if thread is earlier and speaker.name:
+        if dialogue is earlier and speaker.name:
             meant += [number for number in harmless[-1:] if self._speaker_of[number].name not in ("", speaker.name)]
         if meant and meant[0] not in self._hands_to:
             self._hands_to[meant[0]] = speaker
@@ -147,11 +149,11 @@ class Team:
             if number - 1 in in_prompt and self._turns[number - 1].role == "model":
                 self._speaker_of[number - 1] = before
 
-    def _find_caller(self, thread: _Thread, speaker: _Speaker, content: CallContent, answer: int) -> None:
+    def _find_caller(self, dialogue: _Dialogue, speaker: _Speaker, content: CallContent, answer: int) -> None:
         """An agent works for an unmarked tool that has its name, has given it its task, or returns its answer.
 
         Time alone does not tell, because agents also work side by side."""
-        first, said = self._turns[thread.first], self._turns[answer].text
+        first, said = self._turns[dialogue.first], self._turns[answer].text
         tasks = [part.text for part in content.parts if part.role == "user"]
 
         def likeness(number: int) -> tuple[int, bool, bool]:
@@ -163,14 +165,14 @@ class Team:
         waiting = [
             number
             for number, asker in self._unmarked.items()
-            if asker < thread.first
+            if asker < dialogue.first
             and self._speaker_of[number] is not speaker
             and self._turns[number].depth == first.depth
             and (self._turns[asker].ended or 0.0) <= (first.began or 0.0) + MAX_DELAY
         ]
         best = max(waiting, key=likeness, default=None)
         if best is not None and any(likeness(best)):
-            thread.tool = best
+            dialogue.tool = best
             speaker.called = speaker.called or self._turns[best].name
 
     # -- the result
@@ -208,7 +210,7 @@ class Team:
         """Yield each turn's number and depth."""
         inside = defaultdict[int | None, list[int]](list)
         for number in self._turns:
-            inside[self._thread_of[number].tool].append(number)
+            inside[self._dialogue_of[number].tool].append(number)
         pending = [(number, 0) for number in reversed(inside[None])]
         while pending:
             number, depth = pending.pop()
