@@ -34,6 +34,7 @@ from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.policies.presets import Preset
 from hexdag_lab.core.votes.policy import Policy
 from hexdag_lab.runtime.publish.cases import CaseList
+from hexdag_lab.runtime.publish.health import health_frame
 from hexdag_lab.serialization.case_keys import key_fields, keyed_cases
 
 from .kernel import in_cell
@@ -174,6 +175,23 @@ class Queue(Run):
         proposal = self.proposed(by, Changeset.on(self.dag), reason, steers=rules)
         warn_of_idle_names(self.state, rules)
         return proposal
+
+    def health(self, by: Literal["version", "day"] = "version") -> Any:
+        """Return a DataFrame of how the cases have gone, by the version or the day on which each first began.
+
+        It counts the `cases` that have run and ended, and those of them that have ever `failed`, have `failed_tests`,
+        were `overruled` by a person's rejection or correction, are `rated_bad`, or were done without any person, as
+        `automatic`. `cost` is the mean, in dollars. `seconds` of work, and the seconds `waited` by those that have
+        waited for people, are medians, to within 5 %.
+
+        Args:
+            by: "version", or "day" for the days in UTC.
+
+        Example:
+            >>> desk.health().loc[4, "failed"]
+            >>> desk.health(by="day")["cases"].plot.bar()
+        """
+        return health_frame(self.state, by)
 
     def poll(self) -> None:
         """Read the source node again. This returns at once; `wait` covers the poll and its cases.

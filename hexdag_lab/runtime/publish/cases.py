@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import chain, islice
+from math import nan
 from typing import Any, NamedTuple, get_args
 
 from hexdag_lab.core.base.errors import HexdagError, SchemaError
@@ -28,7 +29,7 @@ from hexdag_lab.serialization.case_keys import case_key
 from hexdag_lab.serialization.shown_fields import read_fields
 
 from .item_cells import shown_text
-from .item_frames import field_columns, frame_of
+from .item_frames import field_columns, frame_of, import_pandas
 from .offered_rating import offer_rating
 from .past_cases import whole_case, whole_row
 from .step_list import RecordedStep
@@ -280,6 +281,28 @@ def _has_preview_option(spec: NodeSpec) -> bool:
     return spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options))
 
 
+def _history_frame(cases: Sequence[Case]) -> Any:
+    """Return the columns of `CaseList.to_pandas` that say when and how each case was handled."""
+    rows = [case._row for case in cases]
+    # Each case would otherwise keep all its steps in memory, which it has read from the archive.
+    actions = [Case(case._run, case._row, case._reader).actions for case in cases]
+    columns: dict[str, list[Any]] = {
+        "seconds": [row.facts.seconds for row in rows],
+        "waited": [row.facts.waited for row in rows],
+        "first_version": [row.facts.version or None for row in rows],
+        "has_failed": [row.facts.has_failed for row in rows],
+        "overruled": [row.facts.is_overruled for row in rows],
+        "automatic": [row.is_automatic for row in rows],
+        "actions": [[action.name for action in own] for own in actions],
+        "approvers": [sorted({name for action in own for name in action.approved_by}) for own in actions],
+    }
+    frame = frame_of([row.key for row in rows], columns)
+    for place, name in enumerate(("added_at", "began_at", "ended_at")):
+        times = [getattr(row, name) or nan for row in rows]
+        frame.insert(place, name, import_pandas().to_datetime(times, unit="s", utc=True))
+    return frame
+
+
 class CasePage(NamedTuple):
     """Some cases, and how many match in all."""
 
@@ -399,6 +422,10 @@ class CaseList(Mapping[str, Case]):
         The fields of values and results also get columns of their own, such as "triage.category". So does each test,
         and once a case is rated, there are rating, note, expect and rated_by. If a cost is only an upper bound, the
         column is_estimate marks it. A queue with groups also has group and received_by.
+
+        For charts, there are added_at, began_at and ended_at in UTC; the seconds of work, and those that it has waited
+        for people; first_version, has_failed, overruled and automatic, as `Queue.health` counts them; and lists of the
+        names of its actions and their approvers. If a stage or a test has such a name, the column gets " (case)".
         """
         cases = list(self.values())
         columns = {name: [getattr(case, name) for case in cases] for name in ("state", "stage", "version", "cost")}
@@ -421,7 +448,11 @@ class CaseList(Mapping[str, Case]):
             columns |= field_columns(name, columns[name])
         for name, label in self.test_labels.items():
             columns[f"{name} (test)" if label in columns else label] = [case.tests.get(name) for case in cases]
-        return frame_of(list(self), columns).rename_axis("key")
+        frame = frame_of(list(self), columns).rename_axis("key")
+        history = _history_frame(cases)
+        for name in history:
+            frame[f"{name} (case)" if name in columns else name] = history[name].array
+        return frame
 
     def __str__(self) -> str:
         states = describe_counts(self._run)

@@ -227,6 +227,10 @@ class QueueState(NamedTuple):
         """Count the cases in a state, or those of them in a stage. A stage has "done" those that it has a value for."""
         return self.counts.get(f"{state} {stage}", 0)
 
+    def sums_of(self, period: str) -> CaseSums:
+        """Return those of a version, such as "v4", or of a day, such as "2027-01-03"."""
+        return self.sums.get(period) or CaseSums()
+
     def fresh_cases(self) -> Iterator[CaseRecord]:
         """Yield the waiting cases without a version, the oldest first."""
         heap, last = self.fresh, None
@@ -262,7 +266,7 @@ class QueueState(NamedTuple):
             return self
         changed = {}
         for period in periods_of(new):
-            sums = self.sums.get(period) or CaseSums()
+            sums = self.sums_of(period)
             if old.has_ended_once:
                 sums = sums.plus(old, -1)
             if new.has_ended_once:

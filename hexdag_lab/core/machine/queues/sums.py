@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterator
+from datetime import date, timedelta
 from fractions import Fraction
+from itertools import accumulate
 from math import log1p
 from typing import Literal, NamedTuple
 
@@ -11,7 +14,9 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.core.runs.cases import CaseRecord
 
-Figure = Literal["cases", "failed", "failed_tests", "overruled", "rated_bad", "automatic", "wrong", "waited"]
+Figure = Literal[
+    "cases", "failed", "failed_tests", "overruled", "rated_bad", "automatic", "wrong", "waited", "estimated"
+]
 
 BIN_WIDTH = log1p(0.05)  #: the longest duration of a bin is 5 % above its shortest
 
@@ -31,15 +36,12 @@ class Durations(NamedTuple):
 
     def median(self) -> float:
         """Return the median in seconds, or 0 if there is none. Each duration counts as the mean of its bin."""
-        size = sum(count for count, _ in self.bins.values())
-        middle = [(size - 1) // 2, size // 2]
-        found = []
-        passed = 0
-        for key in sorted(self.bins, key=int):
-            count, total = self.bins[key]
-            found += [total / count for place in middle if passed <= place < passed + count]
-            passed += count
-        return sum(found) / 2 / 1000
+        if not self.bins:
+            return 0.0
+        bins = [self.bins[key] for key in sorted(self.bins, key=int)]
+        ends = list(accumulate(count for count, _ in bins))
+        middle = (bins[bisect_right(ends, place)] for place in ((ends[-1] - 1) // 2, ends[-1] // 2))
+        return sum(total / count for count, total in middle) / 2 / 1000
 
 
 class CaseSums(NamedTuple):
@@ -49,14 +51,14 @@ class CaseSums(NamedTuple):
         counts: By `Figure`.
         cost: Of all of them.
         waits: Only of those that have waited for people.
-        newest: No case among them has a higher number, so a search for them begins there.
+        numbers: Includes the numbers of all of them, so that a search for them can skip the others.
     """
 
     counts: FrozenDict[int] = FrozenDict()
     cost: Fraction = Fraction(0)
     work: Durations = Durations()
     waits: Durations = Durations()
-    newest: int = 0
+    numbers: range = range(0)
 
     def cases_in(self, figure: Figure) -> int:
         return self.counts.get(figure, 0)
@@ -70,7 +72,9 @@ class CaseSums(NamedTuple):
         counts = self.counts.updated({figure: self.cases_in(figure) + times for figure in figures_of(case)})
         work = self.work.plus(case.facts.seconds, times)
         waits = self.waits.plus(case.facts.waited, times) if case.facts.waits else self.waits
-        return CaseSums(counts, self.cost + times * case.cost, work, waits, max(self.newest, case.number))
+        known = self.numbers or range(case.number, case.number + 1)
+        numbers = range(min(known.start, case.number), max(known.stop, case.number + 1))
+        return CaseSums(counts, self.cost + times * case.cost, work, waits, numbers)
 
 
 def figures_of(case: CaseRecord) -> Iterator[Figure]:
@@ -87,6 +91,7 @@ def figures_of(case: CaseRecord) -> Iterator[Figure]:
         "automatic": case.is_automatic,
         "wrong": facts.went_wrong,
         "waited": bool(facts.waits),
+        "estimated": case.estimated > 0,
     }
     yield from filter(applies.__getitem__, applies)
 
@@ -96,8 +101,8 @@ def version_period(version: int) -> str:
 
 
 def day_period(at: float) -> str:
-    """Name the day, in UTC, that includes a unix time."""
-    return f"d{int(at // DAY)}"
+    """Name the day, in UTC, that includes a unix time: "2027-01-03"."""
+    return str(date(1970, 1, 1) + timedelta(days=at // DAY))
 
 
 def periods_of(case: CaseRecord) -> tuple[str, str]:
