@@ -268,6 +268,14 @@ def test_an_agent_that_owns_nothing_is_not_asked_about_calls(lab, book, policy, 
     assert ("coach" in [seat.id for seat in voters]) is is_asked
 
 
+def test_an_agent_that_is_not_asked_about_a_call_may_still_give_its_opinion(lab, book):
+    lab.add_agent(hx.Agent("coach"))
+    call = waiting_call(open_desk(lab, book, tool_policy=LENA))
+    call.vote("coach", "approve")
+    assert [ballot.voter for ballot in call.tally.ballots] == ["coach"]
+    assert not call.terminal
+
+
 @hx.node(each="solve")
 def screen(outcome):
     """Check the supplier."""

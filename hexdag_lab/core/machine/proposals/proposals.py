@@ -50,7 +50,7 @@ from .apply_proposal import (
 )
 from .checks import CHECKS, landing_check
 from .deciders import rule_checks
-from .electorate import may_join
+from .electorate import may_join, may_vote
 from .holding import note_answer
 from .kinds import checked, rules_for
 from .other_results import forged
@@ -387,12 +387,18 @@ def _barred_from_call(state: RunState, proposal: Proposal, m: ms.CastBallot) -> 
     is_voter = any(seat.id == m.by for seat in electorate.seats)  # also under rules that were replaced since
     if call.needs_person or not (is_voter or state.tools.vote.asks_agents):
         return NotAllowed(f"only a person may decide {proposal.id}, not {m.by}", rule="person", fix=fix)
-    if not (is_voter or state.tools.vote.asks(m.by, call.node)):
-        text = f"{m.by} does not own {call.node}, so is not asked about its calls"
-        return NotAllowed(text, rule="not-decider", fix="leave the decision to its owners")
     if electorate.credit_key and m.by in proposal.cast():  # else it could take back a yes that is being checked
         return NotAllowed(f"{m.by} has answered on {proposal.id}, and cannot change that", rule="voted", fix=fix)
     return None
+
+
+def _joins_by_ballot(state: RunState, proposal: Proposal, seat: Seat) -> bool:
+    """Whether a ballot makes a member a voter: a person, or an agent whom `Owners` has not asked about a call."""
+    if may_join(proposal, seat):
+        return True
+    if proposal.call is None or seat.role is Role.OBSERVER or may_vote(state, proposal, seat.id):
+        return False
+    return not state.tools.vote.asks(seat.id, proposal.call.node)
 
 
 def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
@@ -400,7 +406,7 @@ def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
     proposal = state.proposals[m.proposal]
     if (barred := _barred_from_call(state, proposal, m)) is not None:
         return barred
-    is_heard = may_join(proposal, state.seats[m.by]) or may_advise(state, proposal, m.by)
+    is_heard = _joins_by_ballot(state, proposal, state.seats[m.by]) or may_advise(state, proposal, m.by)
     outsider = None if is_heard else _not_in(proposal, m.by)
     refused = long_reason(m.reason) or outsider or _looked_at_another(proposal, m.seen)
     return refused or signatures.refused(state, m, at) or call_ballots.why_invalid(state, proposal, m)
@@ -415,7 +421,7 @@ def _count(step: Step, m: ms.CastBallot) -> None:
     if may_advise(step.state, proposal, m.by):
         record_advice(step, proposal, ballot)
         return
-    if may_join(proposal, seat := step.state.seats[m.by]):
+    if _joins_by_ballot(step.state, proposal, seat := step.state.seats[m.by]):
         step.emit(ev.VoterAdded, proposal=m.proposal, seat=seat)
     step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
     if m.choice is Choice.WAS_DONE:
