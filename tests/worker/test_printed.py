@@ -10,9 +10,12 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
+from rich.console import Console
+from rich.live import Live
 
 import hexdag_lab as hx
 from hexdag_lab.worker.context import Note
@@ -263,3 +266,15 @@ def test_a_forked_child_prints_where_it_did() -> None:
         with os.fdopen(read) as pipe:
             assert pipe.read() == "from the child\n"
     assert said == []
+
+
+@pytest.mark.parametrize("is_first_outside", [False, True])
+def test_progress_displays_of_several_attempts_do_not_call_each_other(is_first_outside: bool) -> None:
+    said: list[Output] = []
+    with ExitStack() as stack:
+        for number in range(3):
+            if number or not is_first_outside:
+                stack.enter_context(printing(said.append))
+            stack.enter_context(Live("working", console=Console(force_terminal=True), auto_refresh=False))
+        print("a line")
+    assert sum("a line" in line for line in lines(said)) == 1

@@ -142,11 +142,12 @@ class Printed:
 
     def close(self) -> None:
         """Call at the end of the attempt: sends the remaining output. Later output is not captured."""
+        # An incomplete line must not wait for the next attempt. Not under the lock: a progress display has its own.
+        for name in self._open:
+            with suppress(Exception):
+                getattr(sys, name).flush()
         with self._lock:
             self._closed = True
-            for name in self._open:  # an incomplete line must not wait for the next attempt
-                with suppress(Exception):
-                    getattr(sys, name).flush()
             for stream, line in self._open.items():
                 if line.as_line():
                     self._end_line(stream)
@@ -228,6 +229,9 @@ def shown(stream: Any) -> bool:
 class _Stream:
     """Replaces a standard stream while attempts run. Except for `write`, it behaves like the original one."""
 
+    #: A progress display puts a proxy in front of a stream, which passes this on. A second capture would loop with it.
+    hexdag_lab_captures = True
+
     def __init__(self, name: str, stream: Any) -> None:
         self._name, self.original = name, stream
         self._shown = shown(stream)
@@ -251,6 +255,11 @@ class _Stream:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.original, name)
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        """rich looks for its proxy with `isinstance`. If it adds a second one, the two call each other for ever."""
+        return type(self.original) if hasattr(self.original, "rich_proxied_file") else _Stream
 
 
 _running = 0
@@ -281,7 +290,7 @@ def _replace_streams() -> None:
         _running += 1
         for name in STREAMS:
             stream = getattr(sys, name)
-            if not isinstance(stream, _Stream):
+            if getattr(stream, "hexdag_lab_captures", None) is not True:
                 _replacements.append(_Stream(name, stream))
                 setattr(sys, name, _replacements[-1])
 
