@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 from functools import partial
+from importlib import import_module
 from types import ModuleType
 
 from hexdag_lab.support.import_hooks import on_import
@@ -29,6 +30,8 @@ def install() -> None:
         for module, stack in STACKS.items():
             if stack.tap is not None:
                 on_import(module, partial(_try_hook, stack.tap))
+        # openai 2 takes httpx2 from `sys.modules`, even while the list of prices is importing it on another thread.
+        on_import("openai._httpx2", lambda _: import_module("httpx2"))
         _installed.set()
 
 

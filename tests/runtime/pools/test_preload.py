@@ -5,13 +5,16 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from types import ModuleType
 
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.runtime.pools.local.libraries import FIRST_WORKER, libraries_in, libraries_of
+from hexdag_lab.runtime.pools.local import preload
+from hexdag_lab.runtime.pools.local.libraries import FIRST_WORKER, Wanted, libraries_in, libraries_of
+from hexdag_lab.worker.process.system_memory import Memory
 from tests.notebooks.kernels import Kernel
 from tests.runtime.kit import until
 
@@ -113,3 +116,30 @@ def test_a_library_finds_the_shell_of_a_notebook_and_an_unchanged_yaml(tmp_path:
         assert kernel.run("print(lab.start(hx.Dag.of(look)).wait(60)['look'])").text == "[True, 'yaml']\n"
     finally:
         kernel.close()
+
+
+SLOW_LIBRARY = """
+import time
+from pathlib import Path
+Path(__file__).with_name("reached").touch()
+until = time.monotonic() + 0.5
+while time.monotonic() < until:
+    squares = sorted(range(1000), key=lambda number: -number)
+is_whole = True
+"""
+
+
+def test_an_attempt_waits_for_an_import_that_computes_for_long(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (file := tmp_path / "slow_library.py").write_text(SLOW_LIBRARY)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(preload, "PATIENCE", 0.1)
+    monkeypatch.setattr(preload, "SPARE", 0)
+    wanted = Wanted({"slow_library": str(file)}, {}, in_notebook=False)
+    monkeypatch.setattr(preload.Preloader, "_main", lambda self: self._import_all(wanted))
+    monkeypatch.setattr(preload, "_into_log", lambda descriptor: nullcontext())
+    preloader = preload.Preloader(tmp_path, Memory(()), own_environment=False, first=True)
+    preloader._unused = False  # or it would freeze the objects of this process
+    preloader.start()
+    until((tmp_path / "reached").exists, 60)
+    with preloader:
+        assert sys.modules.pop("slow_library").is_whole

@@ -20,6 +20,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from hexdag_lab.core.dag.code.own_code import package_of
+from hexdag_lab.worker.process.stacks import frames_of, starved
 from hexdag_lab.worker.process.system_memory import Memory
 from hexdag_lab.worker.surroundings.process import set_environment
 from hexdag_lab.worker.surroundings.settings import BACKEND
@@ -29,7 +30,8 @@ from .processes import Child
 
 INTERVAL = 0.2  #: seconds between two looks for more libraries, and for which a worker must have been idle
 EAGER_INTERVAL, EAGER_SECONDS = 0.02, 3.0  #: a new worker looks more often, because *Run all* does not pause
-PATIENCE = 2.0  #: seconds without a new module after which an import counts as hanging
+PATIENCE = 2.0  #: seconds without progress after which an import counts as hanging
+MAX_LOOKS = 30  #: at an import that computes without reaching a new module, after which it does too
 HEAD_START = 3.0  #: seconds
 SPARE = 0.25  #: share of the memory that must be free
 _MARK = "importing-"
@@ -49,16 +51,30 @@ class Preloader:
         self._running, self._idle_since = 0, -INTERVAL
         self._unused = True  # no node has run here
         self._importing: ExitStack | None = None  # undoes what was changed for the import
+        self._thread = threading.Thread(target=self._main, name="hexdag-preload", daemon=True)
         self._outputs = {1, sys.stderr.fileno()}
 
     def __enter__(self) -> None:
         with self._changed:
             self._running += 1
-            while self._importing is not None:
-                modules = len(sys.modules)
-                if not self._changed.wait(PATIENCE) and len(sys.modules) == modules:
-                    self._end_import()
+            self._wait_for_import()
             self._unused = False
+
+    def _wait_for_import(self) -> None:
+        """On a busy machine, one large module takes seconds. It is not hanging as long as its stack changes."""
+        looks = 0
+        while self._importing is not None:
+            modules, position = len(sys.modules), self._position()
+            if self._changed.wait(PATIENCE) or len(sys.modules) != modules:
+                looks = 0
+                continue
+            looks += 1
+            if self._position() == position or looks >= MAX_LOOKS:
+                self._end_import()
+
+    def _position(self) -> object:
+        """Return what changes while the import computes, or waits for a processor."""
+        return [(frame.f_code, frame.f_lasti) for frame in frames_of(self._thread)], starved(self._thread)
 
     def __exit__(self, *_: object) -> None:
         with self._changed:
@@ -67,7 +83,7 @@ class Preloader:
 
     def start(self) -> None:
         """Begin to import in the background."""
-        threading.Thread(target=self._main, name="hexdag-preload", daemon=True).start()
+        self._thread.start()
 
     def _main(self) -> None:
         eager_until = time.monotonic() + EAGER_SECONDS
