@@ -23,6 +23,7 @@ from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
 from .reporter.attempt_calls import AttemptCalls, LabLink
 from .services import WorkerServices
+from .steps.graph_interrupts import watch_interrupts
 from .steps.own_timeouts import outlasting_timeouts
 from .steps.scope import AttemptSteps, StepScope
 from .steps.waiting import wait_in_place
@@ -154,6 +155,7 @@ def recording_steps(scope: StepScope, world: WorkerServices) -> Iterator[None]:
     if calls is not None and world.answers is not None:
         tap.install()
         follow_jobs()
+        watch_interrupts()
         if world.seat is not None:
             _lend_slot_while_idle(attempt, calls, world.seat)
         world.answers.listeners[attempt.task.id] = calls.put

@@ -196,6 +196,7 @@ class StepScope:
         silences: In a dry run, how many it has got. `has_dry_message` is whether it has got its `dry_run=`.
         would_listen: Whether it ends there, whatever the code makes of it.
         receivers: For each call of `receive` under way, what is set at its end, and the jobs in which it runs.
+        interrupted_threads: The ids of the LangGraph threads that have stopped at an `interrupt`.
         at_end: What is called when its code has ended, while it can still take steps.
     """
 
@@ -221,6 +222,7 @@ class StepScope:
     receivers: dict[threading.Event, list[PoolJob]] = field(default_factory=dict)
     has_dry_message: bool = False
     would_listen: bool = False
+    interrupted_threads: set[str] = field(default_factory=set)
     at_end: list[Callable[[], None]] = field(default_factory=list)
     fresh_values: FreshValues = field(default_factory=FreshValues)
 
@@ -258,6 +260,7 @@ class StepScope:
             with in_scope(self.recorder, self):
                 try:
                     yield
+                    self._warn_of_interrupt()
                 finally:
                     while self.at_end:
                         self.at_end.pop(0)()
@@ -265,6 +268,16 @@ class StepScope:
             self.is_over = True
             self._withdraw_requests()
             self._forget()
+
+    def _warn_of_interrupt(self) -> None:
+        """It is no failure, because a later stage or case may resume the graph from a checkpointer on disk."""
+        if not self.interrupted_threads:
+            return
+        node, item = self.attempt.task.node, None if self.calls is None else self.calls.item
+        who = node if item is None else f"{node}[{item!r}]"
+        problem = f"{who} has ended while its LangGraph waits at an interrupt, which reaches no inbox"
+        fix = "Use @hx.tool(approve=True) in its place, or resume with Command(resume=hx.context().question(…))"
+        self.attempt.warn_once(f"{problem}. {fix}")
 
     def _forget(self) -> None:
         """Threads and connections outlive their scope, and must not keep its inputs in memory."""
