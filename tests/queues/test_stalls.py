@@ -7,7 +7,12 @@ import time
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.queues import evolve_queue
+from hexdag_lab.core.machine.queues.state import LoadFailure
+from hexdag_lab.core.machine.queues.troubles import load_failures
+from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.core.runs.shards import MAX_LOSSES
 from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.views.model.queue_panel import queue_head
 from tests.queues.walking import (
@@ -92,3 +97,15 @@ def test_a_failed_node_that_every_case_needs(lab, book):
     assert desk.retry("prices").wait(PATIENCE) == "APPLIED"
     assert desk.wait(PATIENCE)["solve"] == {"A": 5}
     assert not any(notices(desk.state, time.time()))
+
+
+@pytest.mark.parametrize(("losses", "is_reported"), [(2, False), (MAX_LOSSES, True)])
+def test_a_version_is_blamed_for_lost_workers_only_if_that_keeps_happening(losses, is_reported):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        desk = lab.queue("desk", hx.Dag.of(hx.NodeSpec("solve", lambda ticket: ticket, each="tickets")))
+        desk.pause()
+        desk.add({"T1": "tea"})
+        state = desk.state
+    failed = LoadFailure(Failure("AttemptLost", "its worker is gone"), frozenset(), losses, None, 0.0)
+    state = state._replace(queue=state.queue._replace(unloadable=FrozenDict({"1": failed})))
+    assert bool(load_failures(state)) == is_reported

@@ -6,6 +6,7 @@ from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
 from hexdag_lab.core.runs.run import SETTLED, NodeState
+from hexdag_lab.core.runs.shards import MAX_LOSSES
 
 from .groups import holding_cases
 from .leases import waiting_versions
@@ -65,7 +66,13 @@ def failed_shared_nodes(state: RunState) -> list[str]:
 def load_failures(state: RunState) -> dict[int, LoadFailure]:
     """Return the versions that some worker cannot load, and for which cases wait."""
     failures = {int(version): failed for version, failed in queue_of(state).unloadable.items()}
-    return {version: failed for version, failed in failures.items() if version in waiting_versions(state)}
+    certain = {version: failed for version, failed in failures.items() if not _may_be_chance(failed)}
+    return {version: failed for version, failed in certain.items() if version in waiting_versions(state)}
+
+
+def _may_be_chance(failed: LoadFailure) -> bool:
+    """Workers that were killed while they loaded a version say nothing about it, unless that keeps happening."""
+    return failed.failure.kind == "AttemptLost" and failed.tries < MAX_LOSSES
 
 
 def describe_load_failures(state: RunState) -> str:
