@@ -77,6 +77,11 @@ class CallIdentity(NamedTuple):
     identity: str
     has_hidden_inputs: bool
 
+    @property
+    def shown(self) -> dict[str, Any]:
+        """The arguments without the object of a method, if that has no data, as is usual for a plugin."""
+        return {name: value for name, value in self.arguments.items() if name != SELF or value != {}}
+
 
 def without_partial(function: Callable[..., Any]) -> Callable[..., Any]:
     return without_partial(function.func) if isinstance(function, partial) else function

@@ -72,7 +72,7 @@ class Invocation:
             self._attempt.log(str(error))
             raise
         self._name = self._identity.name
-        self._arguments, self._is_cut = text_of(self._identity.arguments, self._attempt.secrets)
+        self._arguments, self._is_cut = text_of(self._identity.shown, self._attempt.secrets)
         self._injections = call.injections()
         self._injected = self._read_injected()
         self._change = _ArgumentsChanged()  # why it is announced in place of an approved call

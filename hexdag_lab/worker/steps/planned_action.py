@@ -79,7 +79,7 @@ class PlannedAction(Invocation):
 def plan_in_child(call: BoundCall) -> Any:
     """List an action in a child process of a dry run, and return what its stand-in returns."""
     identity = call.identify()
-    arguments, _ = text_of(identity.arguments, secrets_among(os.environ))
+    arguments, _ = text_of(identity.shown, secrets_among(os.environ))
     needs_vote = call.needs_vote(log=lambda text: None)
     if not tell_parent(HeldCall("planned", identity.name, arguments, identity.digest, needs_vote)):
         text = (
