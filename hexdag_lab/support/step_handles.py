@@ -77,6 +77,8 @@ class StepTracker:
         was_paced: Of a root: whether a call has waited because of a rate limit.
         has_left_pace: Of a root: whether the caller of such a call has gone meanwhile.
         skips_pace: Of a root: whether its calls go at once, and their refusals go to the caller.
+        arrived: By key, when its steps were handed their results. `moved_at` is when it last had news of any.
+        ordered: How many results have waited for their turn. `has_left_order`: whether one has waited in vain.
     """
 
     def __init__(self, place: StepPlace | None, outer: StepTracker | None = None, *, is_action: bool = False) -> None:
@@ -93,6 +95,10 @@ class StepTracker:
         self.receives = 0
         self.repeated: int | None = 0
         self.was_paced = self.has_left_pace = self.skips_pace = False
+        self.arrived: dict[str, float] = {}
+        self.moved_at = self.began
+        self.ordered = 0
+        self.has_left_order = False
         self.saved_keys: frozenset[str] = frozenset()  #: those before the checkpoint from which it continues
         self._counts: dict[str, set[int]] = defaultdict(set)
         self._with_gaps: set[str] = set()  # the digests of which a count was freed

@@ -1,5 +1,6 @@
 """The lab says where replay has ended, and which tools it does not cover."""
 
+import httpx
 import pytest
 
 import hexdag_lab as hx
@@ -65,3 +66,21 @@ def test_unmarked_tools_are_named_once_in_the_story_and_on_the_card_of_an_edit(l
     edit = run.set_params(work, {"words": "run"}, by="clerk")
     assert len(told(run, "has used mail without @hx.tool")) == 1
     assert "has used mail without" in " ".join(standing(run.state, run.state.proposals[edit.id]))
+
+
+@pytest.mark.parametrize(("tool_result", "unmarked"), [("It is covered.", set()), ("Mail was sent.", {"ask_expert"})])
+def test_a_tool_that_returns_another_agents_answer_needs_no_mark(lab, tool_result, unmarked):
+    def work(url):
+        def send(*messages):
+            body = {"model": "gpt-4o", "messages": messages}
+            return httpx.post(f"{url}/chat/completions", json=body, verify=False).json()["choices"][0]["message"]
+
+        question = {"role": "user", "content": "Is it covered?"}
+        asked = send(question)
+        chat(url, "You are the expert.")
+        send(question, asked, {"role": "tool", "tool_call_id": asked["tool_calls"][0]["id"], "content": tool_result})
+
+    with ScriptedEndpoint(in_turn(ToolCall("ask_expert"), "It is covered.", "Yes.")) as endpoint:
+        run = start(lab, hx.NodeSpec("work", work), url=endpoint.url)
+        result(run)
+    assert set(run.state.steps.of_node("work").unmarked) == unmarked

@@ -25,7 +25,7 @@ from .earlier import EarlierRecord, EarlierRequest
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
 from .shards import ItemLease, ShardReport
-from .steps import NO_STEPS, Repeats, StepGrant, StepPlace, StepReport
+from .steps import NO_STEPS, Arrival, Repeats, StepGrant, StepPlace, StepReport
 from .value import ValueRef
 
 FREE = Fraction(0)
@@ -222,6 +222,7 @@ class CallReceipt:
         cached_tokens: Those of `input_tokens` that were read from the provider's cache.
         reasoning_tokens: Those of `output_tokens` that the model has thought with.
         tools: The names of the tools that the answer asks for.
+        sub_agents: Those tools whose results in its request are answers of other agents.
         is_uncounted: Whether it has passed the tap. Then it has no intent and no figures, and `model` is its endpoint.
         response: Identifies a response that the provider keeps, if its usage is still to come.
         is_bill: Whether it is no call, but has the figures of an earlier one with the same `response`.
@@ -256,6 +257,7 @@ class CallReceipt:
     is_bill: bool = False
     late_text: CallText | None = None
     speaker: str = ""
+    sub_agents: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:
@@ -340,11 +342,13 @@ class CallGrant(NamedTuple):
     Attributes:
         recorded: The receipt of the answer to replay.
         why: The reason of a refusal.
+        arrival: The place of that answer among other results.
     """
 
     kind: GrantKind
     recorded: CallReceipt | None = None
     why: str = ""
+    arrival: Arrival | None = None
 
 
 class Grants(NamedTuple):

@@ -252,6 +252,22 @@ NO_STEPS = StepReport()
 check_nested(Repeats, StepEnd, StepIntent, StepOutcome, StepPlace, StepReport)
 
 
+class Arrival(NamedTuple):
+    """When a step has got its result, among others of its scope that ran side by side.
+
+    Attributes:
+        after: The key of the step whose result came just before.
+        at: In unix seconds.
+        seconds: How long it has worked, if `is_race`.
+        is_race: Whether other steps were under way meanwhile.
+    """
+
+    after: str
+    at: float
+    seconds: float = 0.0
+    is_race: bool = False
+
+
 class StepGrant(NamedTuple):
     """The answer to an intent.
 
@@ -264,6 +280,7 @@ class StepGrant(NamedTuple):
         why: The reason to refuse or to stop. For a replay or a run, what the user should know about it.
         correction: What an approver has changed in the action that runs or is replayed.
         is_approved: Whether an action runs because of a yes. `changed_fields` is then as in `StepIntent`.
+        arrival: The place of a replayed outcome among others.
     """
 
     kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop"]
@@ -274,6 +291,7 @@ class StepGrant(NamedTuple):
     correction: Correction | None = None
     is_approved: bool = False
     changed_fields: tuple[str, ...] = ()
+    arrival: Arrival | None = None
 
 
 class Wake(NamedTuple):

@@ -41,7 +41,7 @@ from hexdag_lab.core.runs.model_calls import (
     ModelRoute,
 )
 from hexdag_lab.core.runs.shards import ItemLease
-from hexdag_lab.core.runs.steps import NO_STEPS, Repeats, StepPlace
+from hexdag_lab.core.runs.steps import NO_STEPS, Arrival, Repeats, StepPlace
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.model_calls.exchange import waking_together
 from hexdag_lab.model_calls.failures import is_denied
@@ -66,11 +66,13 @@ from hexdag_lab.model_calls.recorder import (
 )
 from hexdag_lab.model_calls.request import ModelRequest, schema_order
 from hexdag_lab.model_calls.response import ResponseReader
+from hexdag_lab.model_calls.sub_agents import SubAgents
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter
 from hexdag_lab.support.interpreter_settings import garbage
 from hexdag_lab.support.step_handles import AnyStepHandle, Decision, StepHandle, StepTracker
 
 from .gathering import LINGER, MAX_LINGER, TOOL_CROWD, let_news_gather
+from .replay_order import MIN_HEAD_START, ReplayOrder
 from .waits import AttemptWaits, StepNews, ToolEnded
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
@@ -151,6 +153,7 @@ class CallScope(StepTracker):
         self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
+        self.sub_agents = SubAgents()
         self.refusals: dict[str, int] = defaultdict(int)
         self.askers: dict[str, list[str]] = {}
 
@@ -223,6 +226,10 @@ class AttemptCallHandle(AnyStepHandle, PaceableHandle):
         speaker = speaker_for_journal(self.speaker, self.request.secrets) if self.speaker else ""
         return replace(receipt, is_private=self.scope.is_private, speaker=speaker)
 
+    @property
+    def key(self) -> str:
+        return "" if self.intent is None else self.intent.step
+
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()
         if now - self.shown_at >= SHOW_INTERVAL and response.answer.pieces:
@@ -280,6 +287,7 @@ class _Replayed(NamedTuple):
     handle: AttemptCallHandle
     receipt: CallReceipt
     response: MadeResponse
+    arrival: Arrival | None
 
 
 class _AgentIntent(NamedTuple):
@@ -416,6 +424,8 @@ class AttemptCalls:
             except Exception as error:
                 _log.debug("calls of a model could not be reported", exc_info=True)
                 self._give_up(news, error)
+            with waking_together():
+                self.waits.order.release_due(is_stopping=bool(self.waits.why_stopped))
             if self._has_steps:
                 self.waits.look()
                 if self.waits.has_news:
@@ -439,8 +449,11 @@ class AttemptCalls:
         """Return all that has come up; None if this thread is to end."""
         news: list[_News] = []
         is_urgent = bool(self._waiting) or (self._has_steps and self.waits.is_urgent)
+        timeout = POLL_INTERVAL if is_urgent else IDLE_SECONDS
+        if self.waits.order.is_holding:
+            is_urgent, timeout = True, MIN_HEAD_START
         with suppress(Empty):
-            news.append(self._news.get(timeout=POLL_INTERVAL if is_urgent else IDLE_SECONDS))
+            news.append(self._news.get(timeout=timeout))
             until = time.monotonic() + (MAX_LINGER if self._released >= TOOL_CROWD else 0.0)
             while not self._news.empty() or time.monotonic() < until:
                 news.append(self._news.get(timeout=LINGER))
@@ -493,7 +506,7 @@ class AttemptCalls:
             self._follow(handle, grant)
         for asked, grant in zip(of_agents, grants.calls[len(handles) :], strict=True):
             asked.grant.set_result(grant)
-        _release_callers(news)
+        _release_callers(news, self.waits.order)
 
     def _uncounted_in(self, news: list[_News]) -> list[CallReceipt]:
         receipts = [each for each in news if isinstance(each, CallReceipt)]
@@ -583,7 +596,7 @@ class AttemptCalls:
         elif grant.kind == "wait":
             self._waiting.append(handle)
         elif grant.recorded is not None:
-            self._replay(handle, grant.recorded)
+            self._replay(handle, grant.recorded, grant.arrival)
         else:
             handle.scope.root.is_over_budget |= grant.kind == "fail" and not handle.scope.refusal
             self._refuse(handle, grant.why)
@@ -614,7 +627,7 @@ class AttemptCalls:
         self._refuse(handle, handle.scope.refusal)
         return True
 
-    def _replay(self, handle: AttemptCallHandle, recorded: CallReceipt) -> None:
+    def _replay(self, handle: AttemptCallHandle, recorded: CallReceipt, arrival: Arrival | None) -> None:
         """Answers a model call with its recorded response, or announces it again if that cannot be used."""
         assert handle.intent is not None
         assert recorded.text is not None
@@ -634,8 +647,13 @@ class AttemptCalls:
         self._note_price(handle.scope, recorded)
         self.may_have_acted |= bool(recorded.tools)
         receipt = handle.as_own(replace(recorded, id=handle.id, replayed=True, seconds=0.0))
-        response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
-        self._news.put(_Replayed(handle, receipt, response))
+        make_response = partial(MadeResponse.of, texts.status, texts.content_type, texts.response.encode())
+        if recorded.tools or handle.scope.sub_agents.has_open_calls:
+            reader = ResponseReader(handle.request.format, texts.status, texts.content_type)
+            reader.feed(make_response().next_chunk().result())
+            reader.finish()
+            receipt = _with_sub_agents(receipt, handle, reader)
+        self._news.put(_Replayed(handle, receipt, make_response(), arrival))
 
     def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
         receipts: list[tuple[CallReceipt, bool]] = []
@@ -655,6 +673,8 @@ class AttemptCalls:
                 self.may_have_acted = True
                 names = (name_for_journal(tool.name, handle.request) for tool in end.response.answer.tools.values())
                 receipt = replace(receipt, tools=tuple(names))
+            if end.response is not None and not receipt.error:
+                receipt = _with_sub_agents(receipt, handle, end.response)
             texts.append(CallTexts.of(handle.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
             receipts.append((handle.as_own(receipt), is_whole and not receipt.error))
@@ -697,7 +717,7 @@ class AttemptCalls:
                 self._follow(each, CallGrant("refuse", why=why) if is_blocked else CallGrant("send"))
             elif isinstance(each, _AgentIntent) and not each.grant.done():
                 each.grant.set_result(CallGrant("refuse", why=why))
-        _release_callers(news)
+        _release_callers(news, self.waits.order)
 
     def _complain(self, text: str) -> None:
         if self._is_first(text.partition(":")[0]):
@@ -707,6 +727,13 @@ class AttemptCalls:
         is_first = complaint not in self._complaints
         self._complaints.add(complaint)
         return is_first
+
+
+def _with_sub_agents(receipt: CallReceipt, handle: AttemptCallHandle, response: ResponseReader) -> CallReceipt:
+    tools = handle.scope.sub_agents.note_call(handle.request, response.answer)
+    if not tools:
+        return receipt
+    return replace(receipt, sub_agents=tuple(name_for_journal(tool, handle.request) for tool in tools))
 
 
 def _repeating(trackers: list[StepTracker]) -> dict[StepTracker, Repeats]:
@@ -719,16 +746,26 @@ def _repeating(trackers: list[StepTracker]) -> dict[StepTracker, Repeats]:
     return by_tracker
 
 
-def _release_callers(news: list[_News]) -> None:
+def _release_callers(news: list[_News], order: ReplayOrder) -> None:
     for each in news:
-        if isinstance(each, _Replayed | _Ended):
-            each.handle.close()
         if isinstance(each, _Replayed):
-            each.handle.decision.set_result(each.response)
-        elif isinstance(each, _Ended | _Retrieved):
+            order.deliver(each.handle, each.handle.key, each.arrival, partial(_release_caller, each))
+        elif isinstance(each, _Ended) and each.end is not None:
+            order.deliver_new(each.handle, each.handle.key, partial(_release_caller, each))
+        elif isinstance(each, _Ended):
+            _release_caller(each)
+        elif isinstance(each, _Retrieved):
             each.recorded.set_result(None)
         elif isinstance(each, Future):
             each.set_result(None)
+
+
+def _release_caller(call: _Replayed | _Ended) -> None:
+    call.handle.close()
+    if isinstance(call, _Replayed):
+        call.handle.decision.set_result(call.response)
+    else:
+        call.recorded.set_result(None)
 
 
 AttemptTicket = AttemptCallHandle  # its name until 0.8

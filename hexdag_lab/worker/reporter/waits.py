@@ -9,10 +9,13 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple, Protocol
 
 from hexdag_lab.core.runs.steps import NO_STEPS, StepEnd, StepGrant, StepOutcome, StepPlace, StepReport, Wake
 from hexdag_lab.support.step_handles import AnyStepHandle, StepHandle, StepTracker, WaitReason
+
+from .replay_order import ReplayOrder
 
 REMIND_INTERVAL = 5.0  #: seconds between two questions whether a `Wake` was lost
 QUIET_SECONDS = 0.3  #: without a new step, after which the tasks of a scope are taken to have repeated all they will
@@ -59,6 +62,7 @@ class AttemptWaits:
 
     def __init__(self, node: StepTracker) -> None:
         self._node = node
+        self.order = ReplayOrder()
         self.of_map: MapWaits | None = None
         self.on_idle: Callable[[bool], None] = lambda is_idle: None
         self.why_stopped = ""
@@ -164,17 +168,24 @@ class AttemptWaits:
                 self.park(handle, "people")
             elif grant.kind == "again":
                 self._hold(handle)
+            elif grant.kind == "replay":
+                handle.has_request = False
+                self.order.deliver(handle, handle.intent.key, grant.arrival, partial(self._decide, handle, grant))
             else:
                 handle.has_request &= grant.kind == "stop"
                 self._decide(handle, grant)
         if not self._held:
             self._moved_at.clear()
-        _release_tools(news, "")
+        for each in news:
+            if isinstance(each, ToolEnded):
+                self.order.deliver_new(each.handle, each.handle.intent.key, partial(_release_tools, [each], ""))
 
     def _hold(self, handle: StepHandle) -> None:
         now = time.monotonic()
         handle.held_at = handle.held_at or now
-        moved_at = max(handle.held_at, self._moved_at.setdefault(handle.tracker, now))
+        moved_at = max(handle.held_at, self._moved_at.setdefault(handle.tracker, now), handle.tracker.moved_at)
+        if self.order.holds_for(handle.tracker):  # that result may lead to the missing step
+            moved_at = now
         if now - moved_at >= QUIET_SECONDS or now - handle.held_at >= MAX_HOLD:
             handle.intent = replace(handle.intent, is_quiet=True, arguments=handle.arguments)
         handle.decision.delay()

@@ -15,7 +15,7 @@ from hexdag_lab.core.runs.case_runs import VoteNeed
 from hexdag_lab.core.runs.cases import CaseRecord, StageResult
 from hexdag_lab.core.runs.model_calls import FREE, CallGrant, CallIntent, CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.question import Question, same_question
-from hexdag_lab.core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace
+from hexdag_lab.core.runs.steps import Arrival, StepEnd, StepGrant, StepIntent, StepPlace
 
 from .state import ReplayPlan
 
@@ -98,7 +98,13 @@ class Playback:
             self.is_fresh = True
             return None
         self._replayed[intent.id] = answer.id
-        return CallGrant("replay", answer)
+        return CallGrant("replay", answer, arrival=self._arrival(intent.place, intent.step))
+
+    def _arrival(self, place: StepPlace | None, key: str) -> Arrival | None:
+        own = (
+            scope for stage, name, scope in self._past.scopes if place and (stage, name) == (place.stage, place.scope)
+        )
+        return next((scope.arrivals.get(key) for scope in own), None)
 
     def _answer_for(self, intent: CallIntent) -> CallReceipt | None:
         """The recorded model call that may answer `intent`; None if the model has to be asked."""
@@ -147,7 +153,8 @@ class Playback:
             entry = replace(entry, intent=replace(intent, correction=correction), request=recorded.request)
             entry = replace(entry, state=recorded.state, origin=recorded.origin, outcome=recorded.outcome)
             question = self._questions[recorded.request] if intent.ask else None
-            grant = StepGrant("replay", recorded.outcome, question, correction=correction)
+            arrival = self._arrival(intent.place, intent.key)
+            grant = StepGrant("replay", recorded.outcome, question, correction=correction, arrival=arrival)
         self.steps[intent.id] = entry
         self._order[intent.place.stage, intent.place.scope].append(intent.id)
         return grant

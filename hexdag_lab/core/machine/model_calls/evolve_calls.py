@@ -12,8 +12,9 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.budget.item_limit import charge_item, forget_case, forget_maps
 from hexdag_lab.core.machine.queues.table import leased_case
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.steps.arrivals import has_open_steps, note_replay, note_result
 from hexdag_lab.core.machine.steps.passes import ScopePass
-from hexdag_lab.core.machine.steps.unmarked_tools import note_unmarked
+from hexdag_lab.core.machine.steps.unmarked_tools import note_sub_agents, note_unmarked
 from hexdag_lab.core.machine.trials.evolve_record import note_call_in_trial
 from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.core.runs.attempt_kind import AttemptKind
@@ -184,7 +185,15 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     if current.is_outdated:
         return state
     progress = current.scope.progress.after_call(receipt, call.step, origin)
-    state = current.stored(current.scope._replace(progress=progress))
+    scope = current.scope._replace(progress=progress)
+    has_rivals = has_open_steps(state, current.scope, call.place)
+    if receipt.replayed:
+        scope = note_replay(scope, call.step, has_rivals=has_rivals)
+    elif not receipt.error:
+        scope = note_result(scope, call.step, at, receipt.seconds, has_rivals=has_rivals)
+    state = current.stored(scope)
+    if receipt.sub_agents:
+        state = state._replace(steps=note_sub_agents(state.steps, source.node, receipt.sub_agents))
     asked = current.scope.progress.asked_tools
     return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 

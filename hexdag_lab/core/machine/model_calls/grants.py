@@ -274,7 +274,8 @@ def _fit(
 
 def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
     if reservation.replays:
-        return CallGrant("replay", state.ledger.entries[reservation.replays].receipt)
+        arrival = state.steps.arrival(reservation.source.node, reservation.place, reservation.step)
+        return CallGrant("replay", state.ledger.entries[reservation.replays].receipt, arrival=arrival)
     return CallGrant("send")
 
 

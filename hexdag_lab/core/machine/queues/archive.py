@@ -18,9 +18,10 @@ from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.model_calls.ledger import CallEntry, RecordedAnswer
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.record import PassProgress, ScopeRecord, StepEntry, StepRecord
+from hexdag_lab.core.machine.steps.record import LatestResult, PassProgress, ScopeRecord, StepEntry, StepRecord
 from hexdag_lab.core.runs.cases import NO_FACTS, CaseRecord
 from hexdag_lab.core.runs.model_calls import CallReceipt
+from hexdag_lab.core.runs.steps import Arrival
 from hexdag_lab.core.runs.value import ValueRef
 
 from .table import queue_of
@@ -46,7 +47,7 @@ class WholeCase(NamedTuple):
 
 
 # Pages outlive releases, so the fields of these classes keep their names.
-named_fields(CaseRecord, CallEntry, RecordedAnswer, ScopeRecord, PassProgress)
+named_fields(CaseRecord, CallEntry, RecordedAnswer, ScopeRecord, PassProgress, LatestResult, Arrival)
 register(LayeredMap, "Overlay", lambda v: {"v": encode(dict(v.items()))}, lambda d: LayeredMap(dict(decode(d["v"]))))
 
 PageEntry = dict[str, str]

@@ -99,7 +99,8 @@ def grant_for(state: RunState, entry: StepEntry) -> StepGrant:
         return StepGrant("refuse", why="the lab has given this step up")
     if entry.intent.kind == "question":
         return StepGrant("replay", question=state.questions[entry.request])
-    return StepGrant("replay", entry.outcome, correction=entry.intent.correction)
+    arrival = state.steps.arrival(entry.node, entry.intent.place, entry.key)
+    return StepGrant("replay", entry.outcome, correction=entry.intent.correction, arrival=arrival)
 
 
 def is_decided(state: RunState, request: str) -> bool:

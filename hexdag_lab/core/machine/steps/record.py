@@ -14,7 +14,7 @@ from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
 from hexdag_lab.core.runs.action_diff import is_same_but_for_prose
 from hexdag_lab.core.runs.model_calls import CallReceipt
-from hexdag_lab.core.runs.steps import StepIntent, StepOutcome
+from hexdag_lab.core.runs.steps import Arrival, StepIntent, StepOutcome, StepPlace
 
 from .replay_rules import RestartCounts
 
@@ -147,6 +147,20 @@ def _has_run(entry: StepEntry) -> bool:
     return (entry.may_have_acted or has_raised) and not entry.is_replay
 
 
+class LatestResult(NamedTuple):
+    """The step of a pass whose result has come last.
+
+    Attributes:
+        has_rivals: Whether others were under way then.
+        may_have_rivals: Whether the pass may have other tasks all the same.
+    """
+
+    key: str = ""
+    at: float = 0.0
+    has_rivals: bool = False
+    may_have_rivals: bool = False
+
+
 @wide
 class PassProgress(NamedTuple):
     """How far a pass has come.
@@ -171,6 +185,7 @@ class PassProgress(NamedTuple):
     asked_tools: tuple[str, ...] = ()
     failed: tuple[str, ...] = ()
     reworded: LayeredMap[str] = LayeredMap({})
+    latest: LatestResult = LatestResult()
 
     def after_call(self, receipt: CallReceipt, key: str, origin: str) -> PassProgress:
         """Return the progress after a model call has ended."""
@@ -199,6 +214,7 @@ class ScopeRecord(NamedTuple):
         diverged_in: The latest pass that has gone on without repeating a step. No older yes stands.
         expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
+        arrivals: By key, for the steps that ran side by side.
     """
 
     item: Any = None
@@ -216,6 +232,7 @@ class ScopeRecord(NamedTuple):
     expected_calls: tuple[str, ...] = ()
     passed_over: tuple[str, ...] = ()
     content: str = ""
+    arrivals: LayeredMap[Arrival] = LayeredMap({})
 
 
 class CaseMatch(NamedTuple):
@@ -245,6 +262,7 @@ class NodeSteps(NamedTuple):
         has_asked: Whether people have decided any of its steps.
         marked: The names of the tools that it has announced.
         unmarked: The other tools that its models have asked for, with the seq of the event that has shown that.
+        sub_agents: The tools that are agents themselves, and need no mark.
         renamed: By the id of a dict's key, the scope of its item, if that is not the id itself.
         replaced: The gone items that have acted, and in whose place new ones have come.
     """
@@ -260,6 +278,7 @@ class NodeSteps(NamedTuple):
     renamed: FrozenDict[str] = FrozenDict()
     match: CaseMatch | None = None
     replaced: frozenset[str] = frozenset()
+    sub_agents: frozenset[str] = frozenset()
 
 
 NEW_NODE = NodeSteps()
@@ -327,6 +346,9 @@ class StepRecord(NamedTuple):
         """Return the steps of a node that wait for people, the oldest first."""
         found = (self.entries[id_] for id_ in self.waits)
         return sorted((entry for entry in found if entry.node == node), key=lambda entry: entry.seq)
+
+    def arrival(self, node: str, place: StepPlace | None, key: str) -> Arrival | None:
+        return None if place is None else self.scope(node, place.scope).arrivals.get(key)
 
     def with_node(self, node: str, **changes: Any) -> StepRecord:
         return self._replace(nodes=self.nodes.set(node, self.of_node(node)._replace(**changes)))

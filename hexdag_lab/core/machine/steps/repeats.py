@@ -107,7 +107,7 @@ def _match(state: RunState, repeats: Repeats, report: CallReport) -> Repeated | 
         if entry is not None and of_steps and _is_same_step(state, scope, entry, of_steps[0]):
             steps[of_steps.pop(0).id] = grant_for(state, entry)
         elif call is not None and of_models and _is_same_call(state, scope, id_, of_models[0]):
-            calls[of_models.pop(0).id] = CallGrant("replay", call.receipt)
+            calls[of_models.pop(0).id] = CallGrant("replay", call.receipt, arrival=scope.arrivals.get(call.step))
         else:
             return None
     return Repeated(steps, calls, (count,))

@@ -44,7 +44,8 @@ def decide_in_trial(state: RunState, node: str, intent: StepIntent) -> StepGrant
         is_undone = recorded.is_superseded or recorded.stamp.cleanups != steps.of_node(node).stamp.cleanups
         is_unchanged = (recorded.intent.code, recorded.intent.inputs) == (intent.code, intent.inputs)
         if not is_undone and (recorded.may_have_acted or is_unchanged):
-            return StepGrant("replay", recorded.outcome, correction=recorded.intent.correction)
+            arrival = steps.arrival(node, intent.place, intent.key)
+            return StepGrant("replay", recorded.outcome, correction=recorded.intent.correction, arrival=arrival)
     return StepGrant("dry_run" if intent.kind == "action" else "run")
 
 

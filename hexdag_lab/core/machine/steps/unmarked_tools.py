@@ -12,7 +12,7 @@ from .record import PassProgress, StepRecord
 MAX_NAMED = 5  #: tools in a sentence
 MAX_KEPT = 100  #: names for a node, because a model can make up any number
 #: With these, frameworks take an answer or hand over to another agent. No code of the user's runs.
-_OF_FRAMEWORKS = ("final_answer", "final_result", "transfer_to_", "transfer_back_to_")
+_OF_FRAMEWORKS = ("final_answer", "final_result", "transfer_to_", "transfer_back_to_", "Handoff-")
 
 
 def after_announcement(progress: PassProgress, tool: str) -> PassProgress:
@@ -34,11 +34,19 @@ def note_marked(steps: StepRecord, node: str, tool: str) -> StepRecord:
     return steps.with_node(node, marked=own.marked | {tool}, unmarked=own.unmarked.without({tool}))
 
 
+def note_sub_agents(steps: StepRecord, node: str, tools: Iterable[str]) -> StepRecord:
+    """Their calls of models are recorded, and their own tools are noticed like any other."""
+    own = steps.of_node(node)
+    new = set(tools) - own.sub_agents
+    if not new or len(own.sub_agents) >= MAX_KEPT:
+        return steps
+    return steps.with_node(node, sub_agents=own.sub_agents | new, unmarked=own.unmarked.without(new))
+
+
 def note_unmarked(steps: StepRecord, node: str, asked: Iterable[str], seq: int) -> StepRecord:
     own = steps.of_node(node)
-    new = [
-        name for name in asked if not (name in own.marked or name in own.unmarked or name.startswith(_OF_FRAMEWORKS))
-    ]
+    unknown = (name for name in asked if not (name in own.marked or name in own.unmarked or name in own.sub_agents))
+    new = [name for name in unknown if not name.startswith(_OF_FRAMEWORKS)]
     if not new or len(own.unmarked) >= MAX_KEPT:
         return steps
     return steps.with_node(node, unmarked=own.unmarked.updated(dict.fromkeys(new, seq)))
