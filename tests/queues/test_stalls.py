@@ -12,6 +12,7 @@ from hexdag_lab.core.machine.queues import evolve_queue
 from hexdag_lab.core.machine.queues.state import LoadFailure
 from hexdag_lab.core.machine.queues.troubles import load_failures
 from hexdag_lab.core.runs.failure import Failure
+from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.runs.shards import MAX_LOSSES
 from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.views.model.queue_panel import queue_head
@@ -107,5 +108,5 @@ def test_a_version_is_blamed_for_lost_workers_only_if_that_keeps_happening(losse
         desk.add({"T1": "tea"})
         state = desk.state
     failed = LoadFailure(Failure("AttemptLost", "its worker is gone"), frozenset(), losses, None, 0.0)
-    state = state._replace(queue=state.queue._replace(unloadable=FrozenDict({"1": failed})))
+    state = state._replace(status=RunStatus.RUNNING, queue=state.queue._replace(unloadable=FrozenDict({"1": failed})))
     assert bool(load_failures(state)) == is_reported

@@ -33,7 +33,7 @@ def test_only_the_case_that_leaves_its_graph_waiting_is_named(lab):
         desk = lab.queue("desk", hx.Dag.of(hx.NodeSpec("solve", solve, each="tickets")))
         desk.add({"T1": "left", "T2": "resumed"})
         (question,) = desk.wait_for_inbox(PATIENCE)
-        question.answer("yes", by=ME)
+        question.answer(ME, "yes")
         assert desk.wait(PATIENCE)["solve"] == {"T1": "left", "T2": "yes"}
     (text,) = [str(each.message) for each in warned if "interrupt" in str(each.message)]
     assert "solve['T1']" in text

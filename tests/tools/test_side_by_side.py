@@ -10,7 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.steps.arrivals import note_replay, note_result
 from hexdag_lab.core.machine.steps.record import NEW_SCOPE, PassProgress
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
-from tests.tools.desk import ME, PATIENCE, chat, lines, note, request, result, start, until
+from tests.tools.desk import ME, chat, lines, note, request, result, start, until
 
 TOPICS = ("a", "b", "c")
 
@@ -88,7 +88,7 @@ def test_restarts_pay_for_nothing_again_and_need_one_vote(restartable, book, wri
 def test_edited_code_that_takes_other_steps_gets_its_results(lab, book, writer):
     run = start(lab, hx.NodeSpec("work", on_threads), book=book, url=writer.url, tools="")
     request(lab)
-    run.propose(hx.Changeset.on(run.dag).replace_node("work", hx.NodeSpec("work", in_turn))).wait(PATIENCE)
+    run.reload(hx.NodeSpec("work", in_turn), rerun=True)
     assert result(run) == "ac"
     assert len(writer.asked) == 4
 
