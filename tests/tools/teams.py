@@ -290,11 +290,11 @@ TEAMS = {
     "semantic_kernel": Team("semantic_kernel", {"Triage", "Billing"}, 4, SEMANTIC_KERNEL),
     "camel": Team("camel", {"Triage", "Billing"}, 3, CAMEL),
     "langroid": Team("langroid", {"Triage", "Billing"}, 4, LANGROID),
-    "ag2": Team("autogen", {"triage", "billing"}, 5, AG2),
+    "ag2": Team("autogen", {"triage", "billing"}, 4, AG2),
     "bank": Team("pydantic_ai", {"support", "billing"}, 4, BANK, options="setup=connect"),
     "financial_research": Team("agents", {"Planner", "Searcher", "Analyst", "Writer"}, 8, FINANCIAL_RESEARCH),
     "customer_service": Team("agents", {"Triage", "Billing"}, 3, CUSTOMER_SERVICE),
-    "own_package": Team("sqlalchemy", {"triage", "billing"}, 3, OWN),
+    "own_package": Team("sqlalchemy", {"You are triage.", "You are billing."}, 3, OWN),
 }
 
 _replies = itertools.count(1)

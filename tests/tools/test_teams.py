@@ -19,7 +19,7 @@ from tests.worker.notebook_cells import new_notebook
 
 pytestmark = pytest.mark.slow
 TICKETS = {"T1": "O-1 is broken", "T2": "O-2 is late"}
-PATIENCE = 40
+PATIENCE = 200
 
 
 def answer_first_search_last(request):

@@ -273,7 +273,8 @@ class StepScope:
         """It is no failure, because a later stage or case may resume the graph from a checkpointer on disk."""
         if not self.interrupted_threads:
             return
-        node, item = self.attempt.task.node, None if self.calls is None else self.calls.item
+        node = self.attempt.task.node
+        item = None if self.calls is None else self.calls.item
         who = node if item is None else f"{node}[{item!r}]"
         problem = f"{who} has ended while its LangGraph waits at an interrupt, which reaches no inbox"
         fix = "Use @hx.tool(approve=True) in its place, or resume with Command(resume=hx.context().question(…))"

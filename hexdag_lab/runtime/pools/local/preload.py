@@ -64,7 +64,8 @@ class Preloader:
         """On a busy machine, one large module takes seconds. It is not hanging as long as its stack changes."""
         looks = 0
         while self._importing is not None:
-            modules, position = len(sys.modules), self._position()
+            modules = len(sys.modules)
+            position = self._position()
             if self._changed.wait(PATIENCE) or len(sys.modules) != modules:
                 looks = 0
                 continue
