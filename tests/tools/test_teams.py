@@ -101,3 +101,19 @@ def test_the_bank_is_told_where_its_connection_belongs(cells, lab):
     pytest.importorskip("pydantic_ai")
     with pytest.raises(hx.HexdagError, match=r"(?s)connection.*setup="):
         lab.queue("desk", dag_of(cells, TEAMS["bank"]._replace(options="")))
+
+
+@pytest.mark.dask
+def test_a_session_that_a_cell_has_bound_is_named_and_reaches_a_worker_through_setup(cells, book):
+    pytest.importorskip("sqlalchemy")
+    team = TEAMS["own_package"]
+    with hx.Lab(store="memory://", workers=1, owner=ME) as lab:
+        with pytest.warns(UserWarning, match="SessionLocal"):  # noqa: PT031
+            unbound = lab.queue("unbound", dag_of(cells, team))
+            unbound.add({"T1": TICKETS["T1"]})
+            unbound.wait_for_inbox(PATIENCE)
+        cells("def bind(): SessionLocal.configure(bind=create_engine('sqlite:///staging.db'))")
+        desk = lab.queue("desk", dag_of(cells, team._replace(options="setup=bind")))
+        desk.add({"T0": "O-0 is broken"})
+        desk.wait(PATIENCE)
+    assert (lines(book), Path("staging.db").exists(), Path("live.db").exists()) == (["O-0"], True, False)
