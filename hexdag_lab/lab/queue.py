@@ -338,6 +338,7 @@ class Queue(Run):
         """
         stand_still = _telling_of_delay(KnownCases(self.state).stand_still)
         wait(self.feed, stand_still, timeout, lambda _: "", mentions_rejections=False)
+        self._connection.surroundings.warn(self.id)
         self._warn_of_failed_poll()
         self._warn_of_missing_verdicts()
         return self.inbox()

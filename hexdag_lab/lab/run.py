@@ -389,6 +389,7 @@ class Run:
         wait_for_standstill()
         if self._rerun_deferred():
             wait_for_standstill()
+        self._connection.surroundings.warn(self.id)
         return self.inbox()
 
     def proposal(self, id_: str) -> ProposalHandle:

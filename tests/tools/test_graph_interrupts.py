@@ -32,8 +32,16 @@ def test_only_the_case_that_leaves_its_graph_waiting_is_named(lab):
     with warnings.catch_warnings(record=True, action="always") as warned:
         desk = lab.queue("desk", hx.Dag.of(hx.NodeSpec("solve", solve, each="tickets")))
         desk.add({"T1": "left", "T2": "resumed"})
-        (question,) = desk.wait_for_inbox(PATIENCE)
-        question.answer(ME, "yes")
-        assert desk.wait(PATIENCE)["solve"] == {"T1": "left", "T2": "yes"}
+        desk.wait_for_inbox(PATIENCE)
     (text,) = [str(each.message) for each in warned if "interrupt" in str(each.message)]
     assert "solve['T1']" in text
+
+
+def test_a_case_that_resumes_its_graph_gets_no_warning(lab):
+    with warnings.catch_warnings(record=True, action="always") as warned:
+        desk = lab.queue("desk", hx.Dag.of(hx.NodeSpec("solve", solve, each="tickets")))
+        desk.add({"T2": "resumed"})
+        (question,) = desk.wait_for_inbox(PATIENCE)
+        question.answer(ME, "yes")
+        assert desk.wait(PATIENCE)["solve"] == {"T2": "yes"}
+    assert not [each for each in warned if "interrupt" in str(each.message)]

@@ -278,7 +278,10 @@ class StepScope:
         who = node if item is None else f"{node}[{item!r}]"
         problem = f"{who} has ended while its LangGraph waits at an interrupt, which reaches no inbox"
         fix = "Use @hx.tool(approve=True) in its place, or resume with Command(resume=hx.context().question(…))"
-        self.attempt.warn_once(f"{problem}. {fix}")
+        text = f"{problem}. {fix}"
+        self.attempt.log(text)
+        key = f"{self.attempt.task.run} {node} was interrupted"  # one warning for all its items
+        self.attempt.notify(RunNotice(key, safe(text)))
 
     def _forget(self) -> None:
         """Threads and connections outlive their scope, and must not keep its inputs in memory."""
