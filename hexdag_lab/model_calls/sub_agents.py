@@ -24,10 +24,6 @@ class SubAgents:
     def __init__(self) -> None:
         self._open: dict[str, _OpenCall] = {}
 
-    @property
-    def has_open_calls(self) -> bool:
-        return bool(self._open)
-
     def note_call(self, request: ModelRequest, answer: ModelAnswer) -> list[str]:
         """Return the tools whose results in this request are answers of other agents."""
         tools = []

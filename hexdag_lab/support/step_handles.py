@@ -132,6 +132,10 @@ class StepTracker:
             self._counts[digest].discard(number)
             self._with_gaps.add(digest)
 
+    def note_arrival(self, key: str) -> None:
+        """One of its steps is handed its result."""
+        self.arrived[key] = self.moved_at = time.monotonic()
+
     def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
         kinds = {handle.wait_kind() for handle in list(self.handles)}

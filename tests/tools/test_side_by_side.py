@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.machine.steps.arrivals import note_replay, note_result
 from hexdag_lab.core.machine.steps.record import NEW_SCOPE, PassProgress
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.tools.desk import ME, chat, lines, note, request, result, start, until
@@ -37,13 +36,19 @@ def find(book, url, topic, tools):
     return search(book, topic) if topic in tools else chat(url, topic)
 
 
+def write_up(book, url, found):
+    draft = chat(url, f"write {''.join(found)}")
+    note(f"{book}.drafts", draft)
+    return publish(book, draft)
+
+
 def on_threads(book, url, tools):
     found = []
     with ThreadPoolExecutor(3) as pool:
         for job in as_completed([pool.submit(find, book, url, topic, tools) for topic in TOPICS]):
             found.append(job.result())
             note(f"{book}.found", found[-1])
-    return publish(book, chat(url, f"write {''.join(found)}"))
+    return write_up(book, url, found)
 
 
 async def on_tasks(book, url, tools):
@@ -51,7 +56,7 @@ async def on_tasks(book, url, tools):
     for task in asyncio.as_completed([asyncio.to_thread(find, book, url, topic, tools) for topic in TOPICS]):
         found.append(await task)
         note(f"{book}.found", found[-1])
-    return publish(book, chat(url, f"write {''.join(found)}"))
+    return write_up(book, url, found)
 
 
 def in_turn(book, url, tools):
@@ -77,7 +82,7 @@ def test_restarts_pay_for_nothing_again_and_need_one_vote(restartable, book, wri
     asked = request(restartable.lab)
     for passes in (2, 3):
         run = restartable.restart(run)
-        until(lambda: len(lines(f"{book}.found")) == 3 * passes)  # noqa: B023
+        until(lambda: len(lines(f"{book}.drafts")) == passes)  # noqa: B023
     restartable.lab.proposal(asked.id).vote(ME, "approve")
     assert result(run) == "write cba, draft 1"
     assert "".join(lines(f"{book}.found")) == "cba" * 3
@@ -93,19 +98,19 @@ def test_edited_code_that_takes_other_steps_gets_its_results(lab, book, writer):
     assert len(writer.asked) == 4
 
 
+def with_results(scope, *results):
+    for key, at, seconds in results:
+        scope = scope.after_result(key, at, seconds, has_rivals=False)
+    return scope
+
+
 def test_steps_that_follow_each_other_have_no_order_to_keep():
-    scope = note_result(
-        note_result(NEW_SCOPE, "a", at=10, seconds=2, has_rivals=False), "b", at=13, seconds=2, has_rivals=False
-    )
-    assert not scope.arrivals
+    assert not with_results(NEW_SCOPE, ("a", 10, 2), ("b", 13, 2)).arrivals
 
 
 def test_a_new_result_comes_after_the_last_recorded_one_in_whatever_order_those_were_asked_for():
-    scope = note_result(
-        note_result(NEW_SCOPE, "a", at=10, seconds=2, has_rivals=False), "b", at=11, seconds=3, has_rivals=False
-    )
-    scope = scope._replace(progress=PassProgress())
+    scope = with_results(NEW_SCOPE, ("a", 10, 2), ("b", 11, 3))._replace(progress=PassProgress())
     for key in ("b", "a"):
-        scope = note_replay(scope, key, has_rivals=False)
-    scope = note_result(scope, "c", at=99, seconds=1, has_rivals=False)
+        scope = scope.after_replay(key, has_rivals=False)
+    scope = with_results(scope, ("c", 99, 1))
     assert {key: arrival.after for key, arrival in scope.arrivals.items()} == {"b": "a", "c": "b"}

@@ -153,7 +153,7 @@ class CallScope(StepTracker):
         self.has_called_model = False
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.has_priced_calls = False
-        self.sub_agents = SubAgents()
+        self.sub_agents: SubAgents | None = None  # until a model asks for a tool
         self.refusals: dict[str, int] = defaultdict(int)
         self.askers: dict[str, list[str]] = {}
 
@@ -424,8 +424,9 @@ class AttemptCalls:
             except Exception as error:
                 _log.debug("calls of a model could not be reported", exc_info=True)
                 self._give_up(news, error)
-            with waking_together():
-                self.waits.order.release_due(is_stopping=bool(self.waits.why_stopped))
+            if self.waits.order.held:
+                with waking_together():
+                    self.waits.order.release_due(is_stopping=bool(self.waits.why_stopped))
             if self._has_steps:
                 self.waits.look()
                 if self.waits.has_news:
@@ -450,7 +451,7 @@ class AttemptCalls:
         news: list[_News] = []
         is_urgent = bool(self._waiting) or (self._has_steps and self.waits.is_urgent)
         timeout = POLL_INTERVAL if is_urgent else IDLE_SECONDS
-        if self.waits.order.is_holding:
+        if self.waits.order.held:
             is_urgent, timeout = True, MIN_HEAD_START
         with suppress(Empty):
             news.append(self._news.get(timeout=timeout))
@@ -648,7 +649,7 @@ class AttemptCalls:
         self.may_have_acted |= bool(recorded.tools)
         receipt = handle.as_own(replace(recorded, id=handle.id, replayed=True, seconds=0.0))
         make_response = partial(MadeResponse.of, texts.status, texts.content_type, texts.response.encode())
-        if recorded.tools or handle.scope.sub_agents.has_open_calls:
+        if recorded.tools or handle.scope.sub_agents is not None:
             reader = ResponseReader(handle.request.format, texts.status, texts.content_type)
             reader.feed(make_response().next_chunk().result())
             reader.finish()
@@ -730,7 +731,12 @@ class AttemptCalls:
 
 
 def _with_sub_agents(receipt: CallReceipt, handle: AttemptCallHandle, response: ResponseReader) -> CallReceipt:
-    tools = handle.scope.sub_agents.note_call(handle.request, response.answer)
+    scope = handle.scope
+    if scope.sub_agents is None:
+        if not response.answer.tools:
+            return receipt
+        scope.sub_agents = SubAgents()
+    tools = scope.sub_agents.note_call(handle.request, response.answer)
     if not tools:
         return receipt
     return replace(receipt, sub_agents=tuple(name_for_journal(tool, handle.request) for tool in tools))
@@ -750,9 +756,10 @@ def _release_callers(news: list[_News], order: ReplayOrder) -> None:
     for each in news:
         if isinstance(each, _Replayed):
             order.deliver(each.handle, each.handle.key, each.arrival, partial(_release_caller, each))
-        elif isinstance(each, _Ended) and each.end is not None:
+        elif isinstance(each, _Ended) and each.end is not None and order.held:
             order.deliver_new(each.handle, each.handle.key, partial(_release_caller, each))
         elif isinstance(each, _Ended):
+            each.handle.tracker.note_arrival(each.handle.key)
             _release_caller(each)
         elif isinstance(each, _Retrieved):
             each.recorded.set_result(None)

@@ -30,44 +30,37 @@ class ReplayOrder:
     """The results that wait in one attempt. It works on the reporting thread."""
 
     def __init__(self) -> None:
-        self._held: dict[StepTracker, list[_HeldResult]] = {}
-
-    @property
-    def is_holding(self) -> bool:
-        return bool(self._held)
-
-    def holds_for(self, tracker: StepTracker) -> bool:
-        return tracker in self._held
+        self.held: dict[StepTracker, list[_HeldResult]] = {}
 
     def deliver(self, handle: AnyStepHandle, key: str, arrival: Arrival | None, release: Callable[[], None]) -> None:
         """Call `release` when it is the turn of a recorded result."""
         tracker = handle.tracker
         tracker.moved_at = time.monotonic()
         if arrival is None:
-            tracker.arrived[key] = tracker.moved_at
+            tracker.note_arrival(key)
             release()
             return
-        held = self._held.setdefault(tracker, [])
+        held = self.held.setdefault(tracker, [])
         held.append(_HeldResult(handle, key, arrival, release))
         held.sort(key=lambda each: each.arrival.at)
 
     def deliver_new(self, handle: AnyStepHandle, key: str, release: Callable[[], None]) -> None:
         """A new result comes after the recorded ones, as the journal has it, unless one of them waits for it."""
-        held = self._held.get(handle.tracker)
+        held = self.held.get(handle.tracker)
         arrival = None
         if held and all(each.arrival.after != key for each in held):
             arrival = Arrival(held[-1].key, at=math.inf, is_race=True)
         self.deliver(handle, key, arrival, release)
 
     def release_due(self, *, is_stopping: bool) -> None:
-        for tracker, held in list(self._held.items()):
+        for tracker, held in list(self.held.items()):
             while held and (due := held[0] if is_stopping else _next_due(tracker, held)):
                 held.remove(due)
-                tracker.arrived[due.key] = tracker.moved_at = time.monotonic()
+                tracker.note_arrival(due.key)
                 tracker.ordered += due.arrival.is_race
                 due.release()
             if not held:
-                del self._held[tracker]
+                del self.held[tracker]
 
 
 def _next_due(tracker: StepTracker, held: list[_HeldResult]) -> _HeldResult | None:

@@ -184,7 +184,7 @@ class AttemptWaits:
         now = time.monotonic()
         handle.held_at = handle.held_at or now
         moved_at = max(handle.held_at, self._moved_at.setdefault(handle.tracker, now), handle.tracker.moved_at)
-        if self.order.holds_for(handle.tracker):  # that result may lead to the missing step
+        if handle.tracker in self.order.held:  # that result may lead to the missing step
             moved_at = now
         if now - moved_at >= QUIET_SECONDS or now - handle.held_at >= MAX_HOLD:
             handle.intent = replace(handle.intent, is_quiet=True, arguments=handle.arguments)

@@ -12,7 +12,6 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.budget.item_limit import charge_item, forget_case, forget_maps
 from hexdag_lab.core.machine.queues.table import leased_case
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.machine.steps.arrivals import has_open_steps, note_replay, note_result
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.unmarked_tools import note_sub_agents, note_unmarked
 from hexdag_lab.core.machine.trials.evolve_record import note_call_in_trial
@@ -186,11 +185,11 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
         return state
     progress = current.scope.progress.after_call(receipt, call.step, origin)
     scope = current.scope._replace(progress=progress)
-    has_rivals = has_open_steps(state, current.scope, call.place)
+    has_rivals = current.has_open_steps()
     if receipt.replayed:
-        scope = note_replay(scope, call.step, has_rivals=has_rivals)
+        scope = scope.after_replay(call.step, has_rivals=has_rivals)
     elif not receipt.error:
-        scope = note_result(scope, call.step, at, receipt.seconds, has_rivals=has_rivals)
+        scope = scope.after_result(call.step, at, receipt.seconds, has_rivals=has_rivals)
     state = current.stored(scope)
     if receipt.sub_agents:
         state = state._replace(steps=note_sub_agents(state.steps, source.node, receipt.sub_agents))

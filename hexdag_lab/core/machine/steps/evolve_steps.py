@@ -11,7 +11,6 @@ from hexdag_lab.core.machine.execution.readiness import recounted, with_downs
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import SETTLED, NodeState
 
-from .arrivals import has_open_steps, note_replay, note_result
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
 from .reworded import may_repeat
@@ -57,11 +56,11 @@ def scope_after(current: ScopePass, entry: StepEntry, *, is_new: bool) -> ScopeR
     if entry.intent.kind in _NO_TOOLS:
         return scope
     if entry.state not in ("waiting", "running"):
-        has_rivals = has_open_steps(current.state, current.scope, entry.intent.place, besides=entry.id)
+        has_rivals = current.has_open_steps(besides=entry.id)
         if is_new:
-            scope = note_replay(scope, entry.key, has_rivals=has_rivals)
+            scope = scope.after_replay(entry.key, has_rivals=has_rivals)
         else:  # people have decided it
-            scope = note_result(scope, entry.key, entry.at, 0.0, has_rivals=has_rivals)
+            scope = scope.after_result(entry.key, entry.at, 0.0, has_rivals=has_rivals)
     return scope._replace(progress=after_announcement(scope.progress, entry.intent.name))
 
 
@@ -215,8 +214,8 @@ def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
     name = entry.intent.place.scope
     scope = steps.scope(entry.node, name)
     if scope.pass_id == entry.pass_id:
-        has_rivals = has_open_steps(state, scope, entry.intent.place, besides=entry.id)
-        scope = note_result(scope, entry.key, e.at, e.outcome.seconds, has_rivals=has_rivals)
+        has_rivals = ScopePass(state, entry.node, entry.intent.place, scope).has_open_steps(besides=entry.id)
+        scope = scope.after_result(entry.key, e.at, e.outcome.seconds, has_rivals=has_rivals)
         steps = steps.with_scope(entry.node, name, scope._replace(progress=_after(scope.progress, entry)))
     rec = state.nodes.get(entry.node)
     if rec is not None and rec.lost and entry.state == "done" and entry.intent.kind == "action":

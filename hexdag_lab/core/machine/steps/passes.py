@@ -15,6 +15,8 @@ from hexdag_lab.core.runs.steps import StepIntent, StepPlace
 from .record import NEW_SCOPE, Mark, PassId, PassProgress, ScopeRecord, StepEntry
 from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
 
+MAX_SEARCHED = 16  #: of the latest steps of a pass, for one that is under way
+
 
 def short_digest(*parts: str | int) -> str:
     return sha256(ascii(parts).encode()).hexdigest()[:24]
@@ -175,6 +177,14 @@ class ScopePass(NamedTuple):
         failed = (self.state.steps.entries[id_] for id_ in reversed(self.scope.progress.failed))
         by_model = bool(self.scope.progress.asked_tools)
         return next((entry for entry in failed if entry.is_retried_by(intent, by_model=by_model)), None)
+
+    def has_open_steps(self, *, besides: str = "") -> bool:
+        """Whether any of its model calls or tool calls is under way, other than the one with this id."""
+        entries = filter(None, map(self.state.steps.entries.get, self.scope.progress.steps[-MAX_SEARCHED:]))
+        if any(entry.state in ("waiting", "running") and entry.id != besides for entry in entries):
+            return True
+        places = filter(None, (call.place for call in self.state.ledger.open.values()))
+        return any(place.scope == self.place.scope and place == self.place for place in places)
 
     def owns(self, entry: StepEntry) -> bool:
         return entry.pass_id == self.scope.pass_id

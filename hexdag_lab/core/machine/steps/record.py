@@ -214,7 +214,7 @@ class ScopeRecord(NamedTuple):
         diverged_in: The latest pass that has gone on without repeating a step. No older yes stands.
         expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
         passed_over: The keys of the actions that were taken as done, or superseded with no call in their place.
-        arrivals: By key, for the steps that ran side by side.
+        arrivals: By key, for the steps that ran side by side. They follow from the events, also in old journals.
     """
 
     item: Any = None
@@ -233,6 +233,28 @@ class ScopeRecord(NamedTuple):
     passed_over: tuple[str, ...] = ()
     content: str = ""
     arrivals: LayeredMap[Arrival] = LayeredMap({})
+
+    def after_result(self, key: str, at: float, seconds: float, *, has_rivals: bool) -> ScopeRecord:
+        """A step has got a new result, after it has worked for some `seconds`. `has_rivals`: others are under way."""
+        latest = self.progress.latest
+        is_race = has_rivals or latest.has_rivals or at - seconds < latest.at
+        arrivals = self.arrivals
+        if latest.key and latest.key != key and (is_race or latest.may_have_rivals):
+            arrivals = arrivals.set(key, Arrival(latest.key, at, seconds if is_race else 0.0, is_race))
+        elif key in arrivals:
+            arrivals = arrivals.delete(key)
+        progress = self.progress._replace(latest=LatestResult(key, at, has_rivals, may_have_rivals=is_race))
+        return self._replace(arrivals=arrivals, progress=progress)
+
+    def after_replay(self, key: str, *, has_rivals: bool) -> ScopeRecord:
+        """Replays are journaled as they are asked for, and so keep the time of their first result."""
+        arrival = self.arrivals.get(key)
+        at = 0.0 if arrival is None else arrival.at
+        if at < self.progress.latest.at:
+            return self
+        # A replay takes no time, so it may end before a step that runs beside it has begun.
+        latest = LatestResult(key, at, has_rivals, may_have_rivals=True)
+        return self._replace(progress=self.progress._replace(latest=latest))
 
 
 class CaseMatch(NamedTuple):
