@@ -284,6 +284,14 @@ def solve(ticket):
     return run_agent("billing", run_agent("triage", ticket), tools=TOOLS)
 """
 
+#: The `setup=` with which a worker has that session too.
+BIND = """
+def bind():
+    from own_desk import SessionLocal
+
+    SessionLocal.configure(bind=create_engine("sqlite:///staging.db"))
+"""
+
 TEAMS = {
     "supervisor": Team("langgraph_supervisor", {"supervisor", "billing"}, 4, SUPERVISOR),
     "swarm": Team("langgraph_swarm", {"triage", "billing"}, 3, SWARM),

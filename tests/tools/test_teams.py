@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from tests.tools.desk import ME, lines
 from tests.tools.providers import Provider
-from tests.tools.teams import OWN_PACKAGE, REFUND, TEAMS, answer
+from tests.tools.teams import BIND, OWN_PACKAGE, REFUND, TEAMS, answer
 from tests.worker.notebook_cells import new_notebook
 
 pytestmark = pytest.mark.slow
@@ -112,7 +112,7 @@ def test_a_session_that_a_cell_has_bound_is_named_and_reaches_a_worker_through_s
             unbound = lab.queue("unbound", dag_of(cells, team))
             unbound.add({"T1": TICKETS["T1"]})
             unbound.wait_for_inbox(PATIENCE)
-        cells("def bind(): SessionLocal.configure(bind=create_engine('sqlite:///staging.db'))")
+        cells(BIND)
         desk = lab.queue("desk", dag_of(cells, team._replace(options="setup=bind")))
         desk.add({"T0": "O-0 is broken"})
         desk.wait(PATIENCE)

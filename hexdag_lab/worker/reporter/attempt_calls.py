@@ -493,9 +493,8 @@ class AttemptCalls:
             routes=tuple(filter(None, (self._new_route(handle.request) for handle in handles))),
             steps=self.waits.report(news) if self._has_steps else NO_STEPS,
         )
-        repeating = _repeating(
-            [*(handle.scope for handle in handles), *(each.tracker for each in self.waits.announced)]
-        )
+        announced = self.waits.announced if self._has_steps else ()
+        repeating = _repeating([*(handle.scope for handle in handles), *(each.tracker for each in announced)])
         if repeating:
             report = replace(report, repeats=tuple(repeating.values()))
         grants = self._send(report)
