@@ -14,7 +14,8 @@ from hexdag_lab.core.base.secrets import masked_text
 from hexdag_lab.core.base.wording import counted, spell_cost
 from hexdag_lab.core.evidence.case_summary import CasesSummary
 from hexdag_lab.core.machine.case_tests.review import ended_test
-from hexdag_lab.runtime.agents.prompts import find_bad_cases
+from hexdag_lab.core.machine.queues.watches import cases_gone_wrong, worse_now
+from hexdag_lab.runtime.agents.prompts import find_bad_cases, why_wrong
 from hexdag_lab.runtime.publish.call_context import actions_in, conversation_in, is_private_stage
 from hexdag_lab.runtime.publish.cases import Case
 from hexdag_lab.runtime.publish.run_view import RunView
@@ -44,7 +45,10 @@ def bad_cases_text(view: RunView, stages: Collection[str]) -> list[str]:
     if view.state.queue is None:
         return []
     bad = find_bad_cases(view)
-    head = f"People have rated {counted(len(bad), 'case')} bad."
+    rated = sum(rating.value == "bad" for rating in view.state.queue.ratings.values())
+    head = f"People have rated {counted(rated, 'case')} bad."
+    if (outcome := worse_now(view.state)) is not None:
+        head = f"Since v{outcome.version}, {outcome.comparison}; those come first. {head}"
     if not bad:
         return [head]
     if not stages:
@@ -109,6 +113,8 @@ def _case_text(case: Case, stages: Collection[str]) -> str:
 
 def _case_lines(case: Case, stages: Collection[str]) -> Iterator[str]:
     yield f"case {case.key}, on version {case.version}"
+    if case.key in cases_gone_wrong(case.run_state):
+        yield f"went wrong: {why_wrong(case)}"
     if (rating := case.rating) is not None:
         yield f"rated {rating.value}, note: {rating.note or 'none'}"
         unread = set(rating.stages).difference(stages)

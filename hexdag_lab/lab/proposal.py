@@ -24,9 +24,10 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.results import test_of
 from hexdag_lab.core.machine.explain.markdown import pull_request
 from hexdag_lab.core.machine.explain.needed import needed_for
-from hexdag_lab.core.machine.proposals.other_results import set_in_name_of, with_late_reruns
+from hexdag_lab.core.machine.proposals.other_results import reverted, set_in_name_of, with_late_reruns
 from hexdag_lab.core.machine.proposals.renewal import renewal_id
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
+from hexdag_lab.core.machine.queues.watches import revert_target
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import evidence_now, prompts_of
 from hexdag_lab.core.proposals.corrections import changed_arguments, secret_in_correction, typed_value
@@ -92,6 +93,7 @@ class ProposalOptions(TypedDict, total=False):
     steers: Steer | None
     notebook: str
     fix: FixSummary | None
+    back_to: int
 
 
 class ProposalHandle(ProposalView):
@@ -548,6 +550,36 @@ class ProposalHandle(ProposalView):
             apply_from=old.apply_from,
             notebook=old.follows if who == old.by else "",
         )
+
+    def propose_revert(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to take back this change of a queue, whose `outcome` is "worse". The revert can be tested first.
+
+        If the verdict also names the change before, this takes back both.
+
+        Args:
+            by: The proposer. Defaults to the lab's owner.
+            reason: Defaults to the figures of the verdict.
+
+        Returns:
+            The revert. If one is open already, that one.
+
+        Raises:
+            Refused: If the change is not "worse", or the queue has a later version.
+        """
+        state = self._state
+        outcome = self.outcome
+        if outcome is None or outcome.verdict != "worse":
+            text = f'{self._id} has no verdict "worse"'
+            raise Refused(text, rule="not-worse", fix="revert(to=…) of its run goes back to any version")
+        target = revert_target(state, outcome)
+        if outcome.version != state.version:
+            text = f"{self._id} has made v{outcome.version}, and the queue has moved on to v{state.version}"
+            raise Refused(text, rule="moved-on", fix=f"its revert(to={target}) takes back the later changes too")
+        for other in state.open_proposals():
+            if (other.back_to, other.base) == (target, state.version):
+                return ProposalHandle(self._connection, self._run_id, other.id)
+        reason = reason or f"back to v{target}, since v{outcome.version} is {outcome}"
+        return submit(self._connection, self._run_id, reverted(state, target), by=by, reason=reason, back_to=target)
 
     def withdraw(self, by: Agent | str | None = None, *, reason: str = "") -> None:
         """Withdraw the proposal.

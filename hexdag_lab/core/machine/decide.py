@@ -34,7 +34,7 @@ from .proposals.tool_voters import late_votes
 from .proposals.tool_votes import set_tool_policy
 from .questions import questions
 from .questions.questions import unanswered
-from .queues import commands, listening, polls, ratings, walkers
+from .queues import commands, listening, polls, ratings, verdicts, walkers
 from .queues.new_rules import hand_over_votes
 from .queues.requests import replace_requests
 from .queues.table import is_stage
@@ -91,6 +91,8 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
     if state.queue is not None and state.queue.terms.group:
         replace_requests(step)
     waits.follow_up(step, state, message)
+    if state.queue is not None:
+        verdicts.record_verdicts(step, state.queue)
     if state.resting:
         _wake_if_needed(step)
     if step.events:

@@ -67,10 +67,12 @@ from .queues.events import CasesArchived as CasesArchived
 from .queues.events import CasesChecked as CasesChecked
 from .queues.events import CasesLeased as CasesLeased
 from .queues.events import CasesMoved as CasesMoved
+from .queues.events import ChangeWentWrong as ChangeWentWrong
 from .queues.events import ChecksSet as ChecksSet
 from .queues.events import DeadlinesPassed as DeadlinesPassed
 from .queues.events import ListenerLeft as ListenerLeft
 from .queues.events import LoadDue as LoadDue
+from .queues.events import OutcomeRecorded as OutcomeRecorded
 from .queues.events import PollRequested as PollRequested
 from .queues.events import PollStarted as PollStarted
 from .queues.events import ProbeDue as ProbeDue
@@ -742,6 +744,7 @@ class VersionCommitted(Event):
         scored: Whether its voters are judged by the objective. Earlier releases never set it.
         refreshed: The nodes that the change asks to run again because of its own edits. They keep their recorded
             answers. Release 0.6 and earlier never set it.
+        is_watched: Whether it is a queue's change that gets a verdict. Release 0.8 and earlier never set it.
     """
 
     version: int
@@ -753,6 +756,7 @@ class VersionCommitted(Event):
     rerun: tuple[str, ...] = ()
     scored: bool = False
     refreshed: tuple[str, ...] = ()
+    is_watched: bool = False
 
 
 @record
@@ -810,9 +814,11 @@ class ProposalRejected(_Moved):
     Attributes:
         why: The reason.
         broken: The check that has failed since the vote, if that is the reason.
+        broken_cases: How many past cases of a queue its test had broken. Release 0.8 and earlier never set it.
     """
 
     broken: Check | None = None
+    broken_cases: int = 0
 
 
 @record
@@ -1028,6 +1034,7 @@ AnyEvent = (
     | SpendingAllowed | SpendingExpected | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | ChangeReferred | RequestReplaced | RulesChanged | VoteHandedOver
     | ToolPolicySet | RequestAnswered | EvaluationPlaced | CaseRated | CasesChecked | ChecksSet
+    | ChangeWentWrong | OutcomeRecorded
     | CaseEnded | CaseRetried | CasesAdded | CasesArchived | CasesLeased | CasesMoved
     | LoadDue | PollRequested | PollStarted | ProbeDue | QueueTermsSet | StageEnded | WalkerChanged
     | CaseListens | CaseReceived | DeadlinesPassed | ListenerLeft | StepsRepeated
@@ -1035,7 +1042,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    CaseJobChanged, CaseTestCharged, CaseTested,
+    CaseJobChanged, CaseTestCharged, CaseTested, OutcomeRecorded,
     ShardChanged, SpendingAllowed, SpendingExpected, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionAdopted, CasesMatched, ItemsReturned, KeysRenamed, MatchClosed, CaseRated, CasesChecked, ChecksSet,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,

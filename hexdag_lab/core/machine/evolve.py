@@ -51,6 +51,7 @@ from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
 from .queues.evolve_polls import follow_source
 from .queues.evolve_queue import QUEUE_FOLLOW_UPS, QUEUES
+from .queues.evolve_watches import WATCH_FOLLOW_UPS, verdict_reached
 from .queues.state import QueueState
 from .queues.table import is_source
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
@@ -75,6 +76,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     if (count_restart := RESTARTS.get(type(event))) is not None:
         changed = count_restart(state, changed, event)
     if state.queue is not None and (follow_up := QUEUE_FOLLOW_UPS.get(type(event))) is not None:
+        changed = follow_up(state, changed, event)
+    if state.queue is not None and (follow_up := WATCH_FOLLOW_UPS.get(type(event))) is not None:
         changed = follow_up(state, changed, event)
     if changed.queue is not None and (changed.nodes is not state.nodes or type(event) is ev.QueueTermsSet):
         changed = follow_source(changed, event.at)
@@ -540,6 +543,8 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StepsRepeated: steps_repeated,
     **CASES,
     **QUEUES,
+    ev.ChangeWentWrong: verdict_reached,
+    ev.OutcomeRecorded: verdict_reached,
     **HOLDS,
     **TURNS,
     **PROPOSALS,

@@ -16,7 +16,7 @@ from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of
 from .execution.holds import HeldNodes, holders, may_hold_below
 from .execution.readiness import lacks
-from .queues.invariants import group_violations
+from .queues.invariants import group_violations, verdict_violations
 from .queues.table import is_stage
 from .state import RunState
 from .steps.announced import is_decided
@@ -31,12 +31,17 @@ def violations(state: RunState) -> list[str]:
     if (study := state.study) is not None:  # the nodes of its graph never run
         return [*_experiments(study), *_evaluations(study), *_ending(state, study), *_money(state)]
     parts = (_nodes, _counts, _queues, _at_work, _items, _order, _claims, _holds, _versions, _proposals, _money)
-    return [text for part in (*parts, _steps, _waits, _groups) for text in part(state)]
+    return [text for part in (*parts, _steps, _waits, _groups, _verdicts) for text in part(state)]
 
 
 def _groups(state: RunState) -> Iterator[str]:
     if state.queue is not None and state.queue.terms.group:
         yield from group_violations(state.queue)
+
+
+def _verdicts(state: RunState) -> Iterator[str]:
+    if state.queue is not None:
+        yield from verdict_violations(state)
 
 
 def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901

@@ -249,6 +249,7 @@ class Propose(_Sent):
     fix          what it does about the mistakes that `check` has found in a file
     portable     of a node's change: the digest by which a study knows it again
     turn         the id of the turn that it answers
+    back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
     """
 
     id: str
@@ -267,6 +268,7 @@ class Propose(_Sent):
     fix: FixSummary | None = None
     portable: bytes = b""
     turn: int = 0
+    back_to: int = 0
 
 
 @record

@@ -315,6 +315,8 @@ class Proposal:
     tests_ended  how often agents were asked to vote again, because its test had ended
     approval_changes  the tools whose `approve=` it touches;  edited_actions  those that act, and whose code it edits.
                  Both are empty in the journals of releases that did not record them
+    broken_cases  how many past cases its test had broken when voters rejected it
+    back_to      the version that it goes back to, if it is the revert that a verdict "worse" offers
     replaced_by  the request that asks for its call again, with a message that came before the action began. The state
                  stays APPLIED if it had been approved, but that yes has started nothing
     """
@@ -370,6 +372,8 @@ class Proposal:
     approval_changes: tuple[ApprovalChange, ...] = ()
     edited_actions: tuple[str, ...] = ()
     replaced_by: str = ""
+    broken_cases: int = 0
+    back_to: int = 0
 
     @property
     def touches_approve(self) -> bool:

@@ -7,6 +7,9 @@ has 1/2, whose log-odds are 0.
 Agents that make the same errors are not independent evidence. This is measured by the correlation of their errors,
 which starts from a prior for their families (the same model, the same vendor, or neither).
 
+Where most proposals are good, an agent that approves everything is mostly right. So a `VoterRecord` also keeps the
+ballots on good and on bad proposals apart, as Dawid and Skene (1979) do, for `LogOdds(balanced=True)`.
+
 Proposing earns no trust, because an agent could otherwise gain it with trivial proposals.
 
 Sources: Shapley and Grofman, "Optimizing group judgmental accuracy in the presence of interdependencies", Public
@@ -17,6 +20,7 @@ forgetting).
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from decimal import Context
 from fractions import Fraction
 from functools import lru_cache
@@ -36,6 +40,8 @@ UNIT = 10**6  #: one hit or miss; they are counted in millionths
 FADES = (99, 100)  #: the fraction of older hits and misses that remains after each new one
 STEADY = 20  #: the weight of the prior correlation, as a number of joint lessons
 SAME_MODEL, SAME_FAMILY, STRANGERS = 600, 300, 100  #: expected correlation of errors, in thousandths
+PULL = 2  #: a voter's overall rate of a choice counts as so many ballots on each kind of proposal
+MIN_WEIGHT = 300  #: in thousandths; a smaller balanced weight is none, since a lucky guesser often has one
 _EXACT = Context(prec=40)
 
 
@@ -79,15 +85,58 @@ class Lesson:
 
 
 @record
+class VoterRecord:
+    """An agent's ballots on the proposals whose outcomes are known.
+
+    Attributes:
+        good: The good proposals on which it has voted. It has voted no on `opposed` of them.
+        bad: The bad ones. It has voted no on `warned` of them.
+    """
+
+    good: int = 0
+    opposed: int = 0
+    bad: int = 0
+    warned: int = 0
+
+    def after(self, *, is_good: bool, said_no: bool) -> VoterRecord:
+        if is_good:
+            return replace(self, good=self.good + 1, opposed=self.opposed + said_no)
+        return replace(self, bad=self.bad + 1, warned=self.warned + said_no)
+
+    @property
+    def weights(self) -> tuple[int, int]:
+        """The balanced weights of its yes and of its no, in thousandths."""
+        yes = _balanced_weight(self.good - self.opposed, self.good, self.bad - self.warned, self.bad)
+        return yes, _balanced_weight(self.warned, self.bad, self.opposed, self.good)
+
+    def __str__(self) -> str:
+        warned = f"warned of {self.warned} of {counted(self.bad, 'bad change')}"
+        return f"{warned}, opposed {self.opposed} of {counted(self.good, 'good one')}"
+
+
+def _balanced_weight(right: int, when_right: int, wrong: int, when_wrong: int) -> int:
+    """The log of how much more often a voter makes a choice when that is right than when it is wrong.
+
+    Both rates are drawn towards its overall rate, so a voter who always says the same has exactly 0."""
+    if not right:
+        return 0
+    pull = PULL * Fraction(right + wrong, when_right + when_wrong)
+    weight = milli_log((right + pull) / (when_right + PULL) / ((wrong + pull) / (when_wrong + PULL)))
+    return weight if weight >= MIN_WEIGHT else 0
+
+
+@record
 class Earned:
     """The learned weights of an electorate, frozen when voting opens, so that later lessons do not change the tally.
 
     logits  agent -> log-odds of being right, in thousandths; those of 0 are left out
     alike   (agent, agent, correlation of their errors in thousandths, above 0), sorted
+    balanced  agent -> the weights of its yes and of its no, in thousandths; those who have neither are left out
     """
 
     logits: FrozenDict[int] = FrozenDict()
     alike: tuple[tuple[str, str, int], ...] = ()
+    balanced: FrozenDict[tuple[int, int]] = FrozenDict()
 
 
 @record
@@ -96,16 +145,19 @@ class Trust:
 
     hits, misses  agent -> millionths; older ones count less
     pairs         (agent, agent, joint lessons, misses of the one, of the other, of both), sorted; all count fully
+    records       agent -> its ballots on good and on bad proposals; all count fully
     """
 
     hits: FrozenDict[int] = FrozenDict()
     misses: FrozenDict[int] = FrozenDict()
     pairs: tuple[tuple[str, str, int, int, int, int], ...] = ()
+    records: FrozenDict[VoterRecord] = FrozenDict()
 
     def after(self, lessons: Iterable[Lesson]) -> Trust:
         """The trust after learning from these lessons, in their order."""
         counts = {True: dict(self.hits), False: dict(self.misses)}
         pairs = {(a, b): seen for a, b, *seen in self.pairs}
+        records = dict(self.records)
         kept, of = FADES
         for lesson in lessons:
             ballots = lesson.ballots()
@@ -113,6 +165,7 @@ class Trust:
                 for count in counts.values():
                     count[name] = count.get(name, 0) * kept // of
                 counts[right][name] += UNIT
+                records[name] = records.get(name, VoterRecord()).after(is_good=lesson.good, said_no=name in lesson.no)
             for (a, a_right), (b, b_right) in combinations(ballots, 2):
                 seen = pairs.setdefault((a, b), [0, 0, 0, 0])
                 seen[0] += 1
@@ -120,7 +173,7 @@ class Trust:
                 seen[2] += not b_right
                 seen[3] += not (a_right or b_right)
         rows = tuple((a, b, n, x, y, both) for (a, b), (n, x, y, both) in sorted(pairs.items()))
-        return Trust(FrozenDict(counts[True]), FrozenDict(counts[False]), rows)
+        return Trust(FrozenDict(counts[True]), FrozenDict(counts[False]), rows, FrozenDict(records))
 
     def chance(self, agent: str) -> Fraction:
         """The chance that an agent's next ballot is right."""
@@ -135,13 +188,15 @@ class Trust:
         """The learned weights of some seats."""
         known = {seat.id: seat for seat in seats}
         logits = FrozenDict({name: logit for name in known if (logit := self.logit(name))})
+        weights = {name: self.records[name].weights for name in known if name in self.records}
+        balanced = FrozenDict({name: pair for name, pair in weights.items() if any(pair)})
         seen = {(a, b): counts for a, b, *counts in self.pairs}
         alike = []
-        for a, b in combinations(sorted(logits), 2):
+        for a, b in combinations(sorted({*logits, *balanced}), 2):
             found = correlation(expected(known[a].family, known[b].family), *seen.get((a, b), (0, 0, 0, 0)))
             if found > 0:
                 alike.append((a, b, found))
-        return Earned(logits, tuple(alike))
+        return Earned(logits, tuple(alike), balanced)
 
 
 def expected(a: str, b: str) -> int:
@@ -173,7 +228,15 @@ class Point(NamedTuple):
         return f"{self.sign:+d} {self.proposal}: {self.why}"
 
 
-class Standing(NamedTuple):
+class _StandingFields(NamedTuple):
+    agent: str
+    chance: float
+    logit: float
+    evidence: tuple[Point, ...] = ()
+    alike: tuple[tuple[str, float], ...] = ()
+
+
+class Standing(_StandingFields):
     """An agent's earned trust.
 
     Attributes:
@@ -182,13 +245,10 @@ class Standing(NamedTuple):
         logit: The log-odds of that probability.
         evidence: The evidence, in order.
         alike: Other agents with the correlation between their errors and this agent's, the highest first.
+        record: The bad changes that it has `warned` of, and the good ones that it has `opposed`.
     """
 
-    agent: str
-    chance: float
-    logit: float
-    evidence: tuple[Point, ...] = ()
-    alike: tuple[tuple[str, float], ...] = ()
+    record: VoterRecord = VoterRecord()  # a further field would break programs that unpack a standing
 
     def __str__(self) -> str:
         number = len(self.evidence)
@@ -208,7 +268,9 @@ def standing(lessons: Iterable[Lesson], seat: Seat, others: Iterable[Seat] = ())
     pairs = trust.earned(seats.values()).alike
     alike = [(b if a == seat.id else a, found / 1000) for a, b, found in pairs if seat.id in (a, b)]
     alike.sort(key=lambda pair: (-pair[1], pair[0]))
-    return Standing(seat.id, float(trust.chance(seat.id)), trust.logit(seat.id) / 1000, points, tuple(alike))
+    found = Standing(seat.id, float(trust.chance(seat.id)), trust.logit(seat.id) / 1000, points, tuple(alike))
+    found.record = trust.records.get(seat.id, VoterRecord())
+    return found
 
 
 def _point(lesson: Lesson, agent: str) -> Point | None:

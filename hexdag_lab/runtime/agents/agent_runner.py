@@ -107,7 +107,9 @@ class Context(NamedTuple):
 
     @property
     def bad_cases(self) -> list[BadCase]:
-        """The cases of a queue that are rated bad, the newest first; none unless the agent has a stage in `reads=`."""
+        """The cases that make a queue's newest version "worse", and those that are rated bad, the newest first.
+
+        There are none unless the agent has a stage in `reads=`."""
         return read_bad_cases(self.run, self.agent)
 
     @property

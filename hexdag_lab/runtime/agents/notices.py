@@ -18,6 +18,7 @@ from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.machine.explain.approvals import describe_change
 from hexdag_lab.core.machine.explain.dry_runs import marked, status_text
 from hexdag_lab.core.machine.explain.new_rules import rules_alert
+from hexdag_lab.core.machine.explain.outcome import describe_outcome, revert_advice
 from hexdag_lab.core.machine.explain.review import new_code, set_by_hand
 from hexdag_lab.core.machine.explain.title import change_without_reasons
 from hexdag_lab.core.machine.proposals.tool_voters import people_who_decide_calls
@@ -44,6 +45,7 @@ from hexdag_lab.core.votes.policy import Electorate
 WORDS = 500  #: characters of the proposer's reason that go along
 MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are told
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
+WORSE = "worse"  #: the kind of a notice that more cases go wrong since a change
 APPROVALS = "approvals"  #: the kind of a warning that a change touches `approve=`
 RULES = "rules"  #: that of a warning that somebody has lost a say
 
@@ -82,7 +84,9 @@ class Notice(NamedTuple):
     covers: frozenset[str] = frozenset()
 
     def is_among(self, kinds: Collection[str]) -> bool:
-        """Whoever hears of the calls that need them also hears of a change that may take those away."""
+        """Whoever hears of decisions also hears of a change that may take those away, or is to be reverted."""
+        if self.body.get("kind") == WORSE and NoticeKind.NEEDED in kinds:
+            return True
         is_of_say = self.body["type"] == NoticeKind.WARNING and self.body.get("kind") in (APPROVALS, RULES)
         return self.body["type"] in kinds or (is_of_say and NoticeKind.NEEDED in kinds)
 
@@ -108,6 +112,7 @@ def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
             yield _at_rest(state)
         return
     if state.queue is not None:
+        yield from _worse_notices(state, state.queue, since)
         yield from _queue_notices(state, state.queue)
     by_topic: dict[str, list[Notice]] = {}
     for notice in _decisions(state, now):
@@ -232,6 +237,17 @@ def _queue_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
     for case in holding_cases(queue):
         reason = f"Case {case.key} has failed, and holds its group until you retry or cancel it. Later messages wait."
         yield from _of_queue(state, f"group/{case.number}/{case.retries}", "has a group that is held", reason)
+
+
+def _worse_notices(state: RunState, queue: QueueState, since: float) -> Iterator[Notice]:
+    """Yields a notice of each verdict "worse". One from before `since` was told by the process before a restart."""
+    for outcome in queue.outcomes.values():
+        if outcome.verdict != "worse" or outcome.at < since:
+            continue
+        headline, details = describe_outcome(state, outcome)
+        reason = " ".join([headline, *details, *revert_advice(state, outcome)])
+        for notice in _of_queue(state, f"{WORSE}/{outcome.version}", f"is worse since v{outcome.version}", reason):
+            yield notice._replace(body={**notice.body, "kind": WORSE, "proposal": outcome.proposal})
 
 
 def _of_queue(state: RunState, subject: str, problem: str, reason: str) -> Iterator[Notice]:

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.wording import listed
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.machine.queues.watches import cases_gone_wrong
 from hexdag_lab.core.studies.node_prompts import sentences_of, with_prompts
 from hexdag_lab.core.studies.prompt_template import MARK, PromptTemplate, flattened, style_of
 from hexdag_lab.model_calls.formats.format import ChatMessage
@@ -21,7 +22,9 @@ SAMPLED_CASES = 12  #: of the bad ones and of the newest, whose requests show wh
 
 
 class BadCase(NamedTuple):
-    """A case that is rated bad. `conversations` has the messages of each stage that the agent reads."""
+    """A case that is rated bad, or makes the newest version "worse".
+
+    `conversations` has the messages of each stage that the agent reads."""
 
     key: str
     note: str
@@ -35,16 +38,33 @@ def read_bad_cases(view: RunView, agent: str) -> list[BadCase]:
     for case in find_bad_cases(view):
         stages = [stage for stage in case.stages if any(fnmatchcase(stage, pattern) for pattern in patterns)]
         conversations = {stage: conversation_in(case, stage) for stage in stages if not is_private_stage(case, stage)}
-        if conversations and case.rating is not None:
+        if not conversations:
+            continue
+        if case.rating is not None and case.rating.value == "bad":
             bad_cases.append(BadCase(case.key, case.rating.note, case.rating.expect, conversations))
+        else:
+            bad_cases.append(BadCase(case.key, why_wrong(case), {}, conversations))
     return bad_cases
 
 
+def why_wrong(case: Case) -> str:
+    """Say how a case went wrong. Errors and the reasons of tests may quote stages that the reader may not see."""
+    facts = case.row.facts
+    how = [f"it fails the test {name}" for name, passed in case.tests.items() if passed is False]
+    if facts.has_own_failure:
+        how.append("it has failed")
+    if facts.is_overruled:
+        how.append("a person has rejected or corrected one of its calls")
+    return "; ".join(how)
+
+
 def find_bad_cases(view: RunView) -> list[Case]:
-    """Return the cases that are rated bad, the newest first."""
+    """Return the cases that make the newest version "worse", and then those that are rated bad, the newest first."""
     if view.state.queue is None:
         return []
-    return view.cases.page(only="bad", size=len(view.state.queue.ratings)).cases
+    wrong = cases_gone_wrong(view.state)
+    rated = view.cases.page(only="bad", size=len(view.state.queue.ratings)).cases
+    return [*(view.cases[key] for key in wrong), *(case for case in rated if case.key not in wrong)]
 
 
 def find_prompts(view: RunView, stages: Collection[str]) -> dict[str, str]:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.base.serial import loads
+from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.evidence.verdict_rule import verdict_of
@@ -30,6 +31,8 @@ from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.proposals.apply_proposal import deciders
 from hexdag_lab.core.machine.proposals.renewal import is_copy
 from hexdag_lab.core.machine.proposals.signatures import Signable, refused
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.queues.verdicts import due_outcome
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.ending import finding_for
 from hexdag_lab.core.machine.studies.evolve_studies import study_of
@@ -132,6 +135,7 @@ class AuditReport(NamedTuple):
     file_changes: tuple[FileChange, ...] = ()
     corrections: tuple[CorrectedArgument, ...] = ()
     dry_run: bool = False
+    verdicts: tuple[ChangeOutcome, ...] = ()  # on the changes of a queue
 
 
 async def audited(
@@ -239,7 +243,7 @@ async def _report(
     }
     votes, notes = tuple(audit.votes), tuple(audit.notes)
     report = AuditReport(run, len(rows), len(links), chained, head, votes, outcomes, findings, notes, missing)
-    return report._replace(dry_run=audit.state.dry_run is not None)
+    return report._replace(dry_run=audit.state.dry_run is not None, verdicts=tuple(audit.verdicts))
 
 
 class _Audit:
@@ -248,6 +252,7 @@ class _Audit:
         self.rows: Sequence[Row] = ()
         self.state = RunState()
         self.findings, self.notes, self.votes = list[AuditFinding](), list[str](), list[Vote]()
+        self.verdicts: list[ChangeOutcome] = []
         self.keyed = 0  # the first row that gives a seat a key
         self.summary: dict[str, Any] = {}
         self.made: dict[str, tuple[int, Proposal]] = {}  # of a run: openings and proposals of studies, with their rows
@@ -382,6 +387,8 @@ class _Audit:
             self._look(event)
             if isinstance(event, ev.StepReached) and event.state == "running":
                 self._action(event)
+            if isinstance(event, ev.ChangeWentWrong | ev.OutcomeRecorded):
+                self._verdict(event)
             self.state = evolve(self.state, event)
             if isinstance(event, ev.BallotCast) and event.ballot.choice is Choice.REQUEST_CHANGES:
                 self.requests.update(requests_of_people(self.state.proposals[event.proposal]))
@@ -458,7 +465,7 @@ class _Audit:
         )  # the journal has the priority that the role allows
         m = ms.Propose(
             p.at, p.id, sent, p.by, p.reason, priority, p.apply_from, p.raises, p.in_reply_to, proof=p.proof,
-            steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix,
+            steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix, back_to=p.back_to,
         )  # fmt: skip
         asks = p.by == ASKER and p.kind in ("budget", "tool_call") and p.proof is None
         if p.evidence is not None:
@@ -652,6 +659,13 @@ class _Audit:
             is_approved = correction is None or any(correction == p.correction for p in self.state.proposals.values())
         if not is_approved:
             self.wrong(event.seq, f"{event.step.name} ran with other arguments than were approved")
+
+    def _verdict(self, event: ev.ChangeWentWrong | ev.OutcomeRecorded) -> None:
+        """Checks a verdict on a queue's change against its cases, since it moves the weights of votes."""
+        due = [due_outcome(self.state, watch, event.at) for watch in queue_of(self.state).watches]
+        if event.outcome not in due:
+            self.wrong(event.seq, f"the verdict on {event.proposal} does not follow from the cases of the journal")
+        self.verdicts.append(event.outcome)
 
     def _version(self, event: ev.VersionCommitted) -> None:
         proposal = self.state.proposals[event.proposal]

@@ -23,6 +23,7 @@ from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.diff import Diff, diff
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine.explain.conversation import Remark, Rival, rivals, thread
 from hexdag_lab.core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
@@ -36,6 +37,7 @@ from hexdag_lab.core.machine.proposals.apply_proposal import waiting
 from hexdag_lab.core.machine.proposals.other_results import stale
 from hexdag_lab.core.machine.proposals.tool_voters import visible_to
 from hexdag_lab.core.machine.queues.table import is_stage, queue_of
+from hexdag_lab.core.machine.queues.watches import outcome_of
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.steps.announced import is_decided
 from hexdag_lab.core.machine.steps.shown_data import waiting_intent
@@ -436,6 +438,11 @@ class ProposalView:
         """The voter and the reason of each request for changes."""
         seen = self._proposal.seen_by(self._viewer, self._state.policy_for(self._proposal))
         return tuple((b.voter, b.reason) for b in seen if b.choice == "request_changes")
+
+    @property
+    def outcome(self) -> ChangeOutcome | None:
+        """How a queue's cases have gone since this change; None for any other proposal, and before it is applied."""
+        return outcome_of(self._state, self._proposal.version)
 
     @property
     def judged(self) -> Judgement | None:

@@ -144,8 +144,7 @@ def _earned(standing: Standing | None) -> TableCell:
     if known > MOST_EVIDENCE:
         cell["details"].append({"text": f"… and {known - MOST_EVIDENCE} earlier ballots", "tone": "dim"})
     alike = [f"makes the same mistakes as {name}: {share:.2f}" for name, share in standing.alike[:3] if share > 0.1]
-    if alike:
-        cell["note"] = {"text": "; ".join(alike), "tone": "dim"}
+    cell["note"] = {"text": "; ".join([str(standing.record), *alike]), "tone": "dim"}
     return cell
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from dataclasses import asdict
 from datetime import UTC, datetime
 from typing import Any
 
@@ -30,6 +31,7 @@ def as_text(report: Any) -> Group:
     for id_ in dict.fromkeys(vote.proposal for vote in report.votes):
         lines += [Text(_outcome(report, id_), "bold"), _votes(vote for vote in report.votes if vote.proposal == id_)]
         lines += [_correction_text(argument) for argument in report.corrections if argument.proposal == id_]
+        lines += [Text(f"  {outcome}") for outcome in report.verdicts if outcome.proposal == id_]
     lines += [Text(f"row {seq}: {clean(text, 500)}", "bold red") for seq, text in report.findings]
     lines += [Text(f"note: {clean(text, 500)}", "dim") for text in report.notes]
     return Group(*lines, Text(_verdict(report), "bold"))
@@ -68,6 +70,8 @@ def as_json(report: Any) -> str:
         data["file_changes"] = [change._asdict() for change in report.file_changes]
     if report.corrections:
         data["corrections"] = [argument._asdict() for argument in report.corrections]
+    if report.verdicts:
+        data["verdicts"] = [asdict(outcome) for outcome in report.verdicts]
     if report.studies:
         data["studies"] = {study.run: {"rows": study.rows, "commits": study.links} for study in report.studies}
     return json.dumps(data, indent=1)

@@ -8,6 +8,7 @@ import pytest
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.change_outcome import ChangeOutcome, Period
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.case_tests.state import StoredRun
@@ -46,6 +47,14 @@ REFUND = StepIntent("s1", StepPlace(), "action", "refund")
 TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenDict())
 
 SENTENCES = [
+    (
+        ev.ChangeWentWrong(1, 0.0, "p1", 4, ChangeOutcome("p1", 4, "worse", Period(200, 3), Period(20, 14))),
+        "v4 by p1 is worse: 14 of 20 cases went wrong, against 3 of 200 before",
+    ),
+    (
+        ev.OutcomeRecorded(1, 0.0, "p1", 4, ChangeOutcome("p1", 4, "held", Period(200, 3), Period(98, 1))),
+        "v4 by p1 has held: 1 of 98 cases went wrong, against 3 of 200 before",
+    ),
     (ev.QueueTermsSet(1, 0.0, QueueTerms("tickets"), "ada"), "ada changed the options of the queue"),
     (ev.CasesAdded(1, 0.0, (NewCase("T1", result("T1"), ""),), "ada"), "ada added 1 case: T1"),
     (ev.CasesAdded(1, 0.0, (), "ada", ("T1",)), "T1 came again with another value, which is not handled"),

@@ -27,6 +27,14 @@ def summary_of(state: RunState, proposal: str) -> CasesSummary | None:
     return CasesSummary(cases, test.earlier_looks, bool(why_outdated(state, test)), touched, change.edited_actions)
 
 
+def summary_of_change(state: RunState, proposal: str) -> CasesSummary | None:
+    """Return what a test has found so far about a proposal as it is now, against whichever version."""
+    test = test_of(state, proposal)
+    if test is None or test.change.digest != state.proposals[proposal].changeset.digest:
+        return None
+    return summary_of(state, proposal)
+
+
 def why_outdated(state: RunState, test: PastCaseTest) -> str:
     """The version that its own proposal has made does not outdate a test."""
     if state.proposals[test.proposal].changeset.digest != test.change.digest:

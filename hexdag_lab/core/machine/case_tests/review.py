@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hexdag_lab.core.evidence.case_summary import CasesSummary
+from hexdag_lab.core.machine.queues.watches import cases_gone_wrong
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState, Request
 
@@ -48,7 +49,9 @@ def cases_shown_to(state: RunState, agent: str) -> tuple[str, ...]:
     """Return the cases that an agent may have fitted its next proposal to, which therefore prove nothing about it."""
     if state.queue is None or state.seats[agent].human:
         return ()
-    keys = set(state.queue.ratings)
+    keys = {*state.queue.ratings, *cases_gone_wrong(state)}
+    for outcome in state.queue.outcomes.values():
+        keys.update(outcome.wrong_cases if outcome.verdict == "worse" else ())
     for proposal in state.proposals.values():
         if proposal.by == agent:
             keys.update(proposal.shown_cases)

@@ -35,6 +35,8 @@ CaseEvent = (
     | ev.DeadlinesPassed
     | ev.ListenerLeft
     | ev.RequestReplaced
+    | ev.ChangeWentWrong
+    | ev.OutcomeRecorded
     | ev.RulesChanged
     | ev.VoteHandedOver
 )
@@ -64,7 +66,16 @@ def about_cases(event: CaseEvent) -> str:
             return f"{event.by} asks for another poll"
         case ev.ProbeDue():
             return "the queue may try one case, to see whether the outage is over"
-    return _about_message(event) or _about_test(event)
+    return _about_message(event) or _about_test(event) or _about_outcome(event)
+
+
+def _about_outcome(event: CaseEvent) -> str:
+    if not isinstance(event, ev.ChangeWentWrong | ev.OutcomeRecorded):
+        return ""
+    outcome = event.outcome
+    verdict = "has held" if outcome.verdict == "held" else f"is {outcome.verdict}"
+    suspect = f"; v{outcome.also_suspect} may be the cause too" if outcome.also_suspect > 1 else ""
+    return f"v{event.version} by {event.proposal} {verdict}: {outcome.comparison}{suspect}"
 
 
 def _about_message(event: CaseEvent) -> str:

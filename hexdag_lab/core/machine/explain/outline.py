@@ -23,6 +23,7 @@ from .case_report import CaseReport, case_report
 from .checklist import reason_of
 from .listeners import listening_alert
 from .new_rules import rules_alert
+from .outcome import outcome_alert
 from .repeat_alert import repeat_alert
 from .review import ObjectiveNote, objective_note
 from .standing import rival_notes, standing, thread_lines
@@ -30,6 +31,7 @@ from .undoing import undo_alert
 
 #: The rules for alerts, the most urgent first. Each returns None for a proposal that it has nothing to say about.
 ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
+    outcome_alert,
     approval_alert,
     rules_alert,
     undo_alert,

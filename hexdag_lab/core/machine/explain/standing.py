@@ -23,6 +23,7 @@ from hexdag_lab.core.runs.run import is_set_by_hand
 from .conversation import Remark, previous, requests_in, rivals, thread
 from .listeners import listening_notes
 from .needed import describe_weightless_owner, needed_for
+from .outcome import outcome_notes
 from .work import records_in
 
 LONGEST_REASON = 300  #: characters of a proposal's reason on a card
@@ -49,6 +50,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
+    notes += outcome_notes(state, proposal)
     notes += listening_notes(state, proposal)
     notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)

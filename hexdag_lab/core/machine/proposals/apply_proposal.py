@@ -160,7 +160,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         ev.VersionCommitted, version=step.state.version + 1, changeset=rebased, proposal=proposal.id, by=proposal.by,
         reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
-        refreshed=refreshed_by(step.state, rebased),
+        refreshed=refreshed_by(step.state, rebased), is_watched=step.state.queue is not None,
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     take_over(step, proposal)
@@ -209,7 +209,7 @@ def _quicker(state: RunState, proposal: Proposal, found: Conflict) -> str:
     return ""
 
 
-def end(step: Step, kind: type, id_: str, why: str, by: str, **more: str | Check) -> None:
+def end(step: Step, kind: type, id_: str, why: str, by: str, **more: str | int | Check) -> None:
     """Record how a proposal ended, and resume the nodes that waited for it."""
     step.emit(kind, proposal=id_, why=why, by=by, **more)
     resume(step, id_, step.state.proposals[id_].state)

@@ -101,6 +101,8 @@ def _confirmed_by_owner(state: RunState, electorate: Electorate) -> Electorate:
 
 def _is_revert(state: RunState, proposal: Proposal) -> bool:
     change = proposal.changeset
+    if proposal.back_to:  # the lab has suggested it, so it stays open for a test
+        return False
     if proposal.follows or any(outcome and not outcome.version for outcome in change.results.values()):
         return False
     reverts = (reverted(state, old.number) for old in state.versions[:-1] if old.dag == change.target)

@@ -56,7 +56,7 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
             case ev.ProposalApproved():
                 changes |= {"approved": e.seq, "waits": e.waits}
             case ev.ProposalRejected():
-                changes["broken"] = e.broken
+                changes |= {"broken": e.broken, "broken_cases": e.broken_cases}
             case ev.ProposalConflicted():
                 changes |= {"conflict": e.conflict, "other": e.other}
             case ev.ProposalSuperseded():

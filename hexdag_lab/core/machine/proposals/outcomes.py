@@ -11,6 +11,7 @@ from math import isclose
 from typing import NamedTuple
 
 from hexdag_lab.core.base.errors import NotAllowed, Refused
+from hexdag_lab.core.base.wording import counted
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.machine import events as ev
@@ -24,7 +25,9 @@ from hexdag_lab.core.machine.explain.work import (
     records_in,
     scored_in,
 )
-from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.queues.watches import is_watched
+from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal, ProposalState
 from hexdag_lab.core.runs.metrics import NodeMetrics
@@ -135,8 +138,12 @@ def lessons(state: RunState) -> tuple[Lesson, ...]:
 
 def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Changeset]) -> tuple[bool, str] | None:
     """Whether a proposal was good according to the facts, and why; None while there are none."""
+    if proposal.broken_cases:
+        return False, f"its test broke {counted(proposal.broken_cases, 'case')}"
     if proposal.state is not ProposalState.APPLIED or proposal.version is None:
         return None
+    if state.queue is not None and is_watched(state.queue, proposal.version):
+        return _turned_out_in_queue(state, proposal.version, proposal.changeset)
     for number in range(proposal.version + 1, proposal.version + WATCHED + 1):
         if number in applied and _undoes(applied[number], proposal.changeset):
             return False, f"reverted in v{number}"
@@ -153,6 +160,30 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
         return True, "its nodes completed"
     lasted = state.version >= proposal.version + WATCHED or state.status is RunStatus.SUCCEEDED
     return (True, "it has lasted") if lasted and not own else None
+
+
+def _turned_out_in_queue(state: RunState, version: int, change: Changeset) -> tuple[bool, str] | None:
+    """Judges a queue's change by its cases. "Worse" and the revert that follows are one lesson."""
+    outcome = queue_of(state).outcomes.get(str(version))
+    if outcome is not None and outcome.teaches_trust and outcome.verdict == "worse":
+        return False, f"it was worse: {outcome.comparison}"
+    for later in state.versions[version : version + WATCHED]:
+        if _reverts(state, later, version, change):
+            return False, f"reverted in v{later.number}"
+    if outcome is not None and outcome.teaches_trust:
+        return True, f"it held: {outcome.comparison}"
+    return None
+
+
+def _reverts(state: RunState, later: Version, version: int, change: Changeset) -> bool:
+    """Whether a later version takes back a queue's change. A revert of two suspects counts for both."""
+    proposal = state.proposals[later.proposal or ""]
+    if 0 < proposal.back_to < version and state.versions[proposal.back_to - 1].dag == later.dag:
+        return True
+    if change.nodes or change.edges:
+        return _undoes(proposal.changeset, change)
+    earlier = state.versions[version - 2].inputs
+    return bool(change.inputs) and all(later.inputs.get(name) == earlier.get(name) for name in change.inputs)
 
 
 def _undoes(later: Changeset, change: Changeset) -> bool:

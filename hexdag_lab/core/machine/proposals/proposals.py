@@ -13,6 +13,7 @@ from hexdag_lab.core.base.limits import large_graph, long_reason, many_open
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.budget.limits import counts_dollars
+from hexdag_lab.core.machine.case_tests.results import summary_of_change
 from hexdag_lab.core.machine.case_tests.review import cases_shown_to
 from hexdag_lab.core.machine.queues.case_gate import refer_change
 from hexdag_lab.core.machine.state import RunState
@@ -89,7 +90,7 @@ def propose(step: Step, m: ms.Propose) -> None:
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
         proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
         fix=m.fix, portable=m.portable, in_dollars=m.raises is not None and counts_dollars(state),
-        shown_cases=cases_shown_to(state, m.by),
+        shown_cases=cases_shown_to(state, m.by), back_to=m.back_to,
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
@@ -558,7 +559,9 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     elif opinion.verdict is Verdict.NO and opinion.expired:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
-        end(step, ev.ProposalRejected, id_, opinion.text, voters_for(proposal, ProposalState.REJECTED))
+        test = summary_of_change(step.state, id_)
+        by = voters_for(proposal, ProposalState.REJECTED)
+        end(step, ev.ProposalRejected, id_, opinion.text, by, broken_cases=0 if test is None else len(test.broken))
         pass_on_review(step, id_)
 
 

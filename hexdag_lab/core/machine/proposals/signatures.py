@@ -73,6 +73,7 @@ def claims(state: RunState, m: Signable) -> Claims:
         asked |= {} if m.steers is None else {"steers": signable(m.steers).decode()}
         asked |= {"in_reply_to": m.in_reply_to} if m.in_reply_to else {}
         asked |= {"notebook": m.notebook} if m.notebook else {}
+        asked |= {"back_to": str(m.back_to)} if m.back_to else {}
         asked |= {"node": m.node} if m.node else {}
         asked |= {} if m.fix is None else {"fix": hash_of(signable(m.fix)).hex()}
         return {"type": PROPOSAL, **who, "proposal": m.id, "reason": m.reason, "priority": m.priority, **text, **asked}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from hexdag_lab.core.base.codec import record
+from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.machine.event import Event
 from hexdag_lab.core.runs.cases import CaseState, NewCase, QueueTerms, StageResult
 from hexdag_lab.core.runs.ratings import CaseCheck, CheckFunction, Rating
@@ -200,3 +201,27 @@ class CaseRetried(Event):
     keeps: tuple[str, ...] = ()
     replays: tuple[tuple[str, str], ...] = ()
     forgets: tuple[str, ...] = ()
+
+
+@record
+class ChangeWentWrong(Event):
+    """More cases go wrong since a change of a queue than before it. Its verdict is "worse".
+
+    Attributes:
+        proposal: The id of the change.
+        version: The version that it has made.
+        outcome: Has the figures of both periods, and the keys of the `wrong_cases`.
+    """
+
+    proposal: str
+    version: int
+    outcome: ChangeOutcome
+
+
+@record
+class OutcomeRecorded(Event):
+    """A change of a queue has got the verdict "held" or "unclear"."""
+
+    proposal: str
+    version: int
+    outcome: ChangeOutcome

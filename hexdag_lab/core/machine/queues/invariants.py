@@ -1,4 +1,4 @@
-"""What must hold of the groups of a queue in every state: a part of `invariants`."""
+"""What must hold of the groups and the verdicts of a queue in every state: a part of `invariants`."""
 
 from __future__ import annotations
 
@@ -6,10 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from hexdag_lab.core.base.persistent.heap import items
+from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
 
+from .change_watch import WatchedCase
 from .groups import waiting_messages
 from .state import QueueState
+from .table import queue_of
+from .verdicts import due_outcome
 
 
 def group_violations(queue: QueueState) -> Iterator[str]:
@@ -21,6 +25,21 @@ def group_violations(queue: QueueState) -> Iterator[str]:
     for case in cases:
         yield from _listeners(queue, case, is_timed=case.key in timed)
         yield from _messages(queue, case)
+
+
+def verdict_violations(state: RunState) -> Iterator[str]:
+    """Yields each verdict that is overdue, and each copy of a case's facts that differs from its row."""
+    queue = queue_of(state)
+    for watch in () if state.resting else queue.watches:
+        version = watch.outcome.version
+        if (due := due_outcome(state, watch, state.at)) is not None:
+            yield f"v{version} lacks its verdict {due.verdict}"
+        for case in (*watch.before, *watch.after):
+            row = queue.case(case.key)
+            if row is None or (row.facts.version == version) != (case in watch.after):
+                yield f"{case.key} is on the wrong side of v{version}"
+            elif not row.is_open and case != WatchedCase.of(row, counts_overruled=watch.counts_overruled):
+                yield f"the watch of v{version} has missed the end of {case.key}"
 
 
 def _lines(queue: QueueState, cases: list[CaseRecord]) -> Iterator[str]:

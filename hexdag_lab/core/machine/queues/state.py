@@ -13,10 +13,12 @@ from hexdag_lab.core.base.persistent.heap import Heap, pop, push
 from hexdag_lab.core.base.persistent.overlay import LayeredMap
 from hexdag_lab.core.base.persistent.packed import PackedMap
 from hexdag_lab.core.base.speedups import wide
+from hexdag_lab.core.evidence.change_outcome import ChangeOutcome
 from hexdag_lab.core.runs.cases import CaseFacts, CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.ratings import CheckColumn, Rating
 from hexdag_lab.core.runs.run import Failure
 
+from .change_watch import ChangeWatch
 from .sums import CaseSums, periods_of
 
 KEYS_PER_PAGE = 1024  #: a new case copies only the last page
@@ -111,6 +113,9 @@ class QueueState(NamedTuple):
         lines: By group, the keys of its cases that are neither done nor cancelled, the oldest first.
         latest: By group, the key of its newest case.
         deadlines: The cases that listen, by the deadlines of their listeners. Only its first entry is sure to hold.
+        last_begun: The keys of the latest cases in the order of their first start, to compare a change with.
+        watches: The changes whose cases are counted, the oldest first.
+        outcomes: The verdicts on its changes, by version as text.
         holding: The keys of the failed cases that are in a group, and so hold it.
         sums: Of the ended cases, by the version and by the day on which they first began: see `periods_of`.
     """
@@ -140,6 +145,9 @@ class QueueState(NamedTuple):
     lines: LayeredMap[tuple[str, ...]] = LayeredMap({})
     latest: LayeredMap[str] = LayeredMap({})
     deadlines: Heap = None
+    last_begun: tuple[str, ...] = ()
+    watches: tuple[ChangeWatch, ...] = ()
+    outcomes: LayeredMap[ChangeOutcome] = LayeredMap({})
     holding: frozenset[str] = frozenset()
     returned: FrozenDict[tuple[tuple[int, str], ...]] = FrozenDict()
     sums: LayeredMap[CaseSums] = LayeredMap({})

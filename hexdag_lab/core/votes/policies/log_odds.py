@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -35,6 +35,9 @@ class LogOdds(Policy):
     differ. Nobody can set earned trust. Proposing earns none, and neither does an outcome that the same voter has
     judged.
 
+    In a queue, a change is good once it has held on real cases. It is bad if it is worse, is reverted within five
+    versions, or is rejected after its test broke cases. Use `balanced=True` there.
+
     Args:
         prior: The share of proposals that are good, above 0 and below 1.
         cost_false_accept: The cost of accepting a bad proposal, above 0.
@@ -45,6 +48,9 @@ class LogOdds(Policy):
         voters: The roles whose ballots count.
         discount: Whether to divide a voter's weight by 1 + the correlations of its errors with those of the others.
         sealed: Whether ballots are hidden from those who have not voted yet.
+        balanced: Whether a yes weighs the log of how much more often its voter says yes to good changes than to bad
+            ones, and a no likewise. A weight below 0.3 is none. An agent that approves everything then has no weight,
+            even if most changes are good. Older ballots count fully, and there is no `floor`.
 
     Raises:
         ValueError: If a number is out of its range.
@@ -61,6 +67,7 @@ class LogOdds(Policy):
     voters: frozenset[str] = ORCHESTRATORS
     discount: bool = True
     sealed: bool = False
+    balanced: bool = False
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
@@ -74,6 +81,7 @@ class LogOdds(Policy):
             voters: Iterable[str] = ...,
             discount: bool = ...,
             sealed: bool = ...,
+            balanced: bool = ...,
         ) -> None: ...
 
     def __post_init__(self) -> None:
@@ -84,6 +92,10 @@ class LogOdds(Policy):
             raise ValueError(f"prior must be a share above 0 and below 1, not {self.prior}")
         if not -inf < self.floor <= 0:
             raise ValueError(f"floor must be a finite number, 0 or less, not {self.floor!r}")
+        if not isinstance(self.balanced, bool):
+            raise TypeError(f"balanced must be True or False, not {self.balanced!r}")
+        if self.balanced and self.floor:
+            raise ValueError("a balanced weight is never negative; leave out floor or balanced")
         object.__setattr__(self, "floor", -weight_of(-self.floor))
 
     def seals(self) -> bool:
@@ -100,12 +112,15 @@ class LogOdds(Policy):
     def weights(self, electorate: Electorate) -> dict[str, Fraction]:
         return {name: Fraction(logit, 1000) for name, logit in self.logits(electorate).items()}
 
-    def logits(self, electorate: Electorate) -> dict[str, int]:
-        """The weight of each voter that has one, in thousandths."""
+    def logits(self, electorate: Electorate, *, of_no: bool = False) -> dict[str, int]:
+        """The weight of each voter's yes, or of its no, in thousandths. They differ only if it is `balanced`."""
         low, high = int(self.floor * 1000), int(self.cap * 1000)
         earned, full = electorate.earned, dict[str, int]()
+        logits: Mapping[str, int] = earned.logits
+        if self.balanced:
+            logits = {name: no if of_no else yes for name, (yes, no) in earned.balanced.items()}
         for seat in electorate.seats:
-            weight = max(low, min(high, earned.logits.get(seat.id, 0)))
+            weight = max(low, min(high, logits.get(seat.id, 0)))
             if weight and has_vote(seat, electorate, self.voters):
                 full[seat.id] = weight
         shared = dict.fromkeys(full, 1000)
@@ -119,26 +134,30 @@ class LogOdds(Policy):
         """Adds up the weights for and against, and decides once the missing ballots cannot change the outcome."""
         if not any(has_vote(seat, electorate, self.voters) for seat in electorate.seats):
             return Opinion(Verdict.NO, "nobody may vote on this")
-        weights, needed = self.logits(electorate), self.threshold
-        if not weights:
+        of_yes = self.logits(electorate)
+        of_no = self.logits(electorate, of_no=True) if self.balanced else of_yes
+        if not of_yes and not of_no:
             return Opinion(Verdict.NO, "nobody here has earned a weight yet")
-        score = out_weight = abstained = voted = 0
+        score = may_rise = may_fall = abstained = voted = 0
         out = []
-        for name, weight in weights.items():
+        for name in of_yes | of_no:
+            moves = of_yes.get(name, 0), -of_no.get(name, 0)  # of the score, by a yes and by a no
             ballot = ballots.get(name)
             if ballot is None:
-                out_weight += abs(weight)
-                out.append((-abs(weight), name))
+                may_rise += max(moves)
+                may_fall -= min(moves)
+                out.append((min(moves) - max(moves), name))
             elif ballot.choice in (Choice.APPROVE, Choice.REJECT, Choice.REQUEST_CHANGES):
                 voted += 1
-                score += weight if ballot.choice == Choice.APPROVE else -weight
+                score += moves[ballot.choice != Choice.APPROVE]
             elif ballot.choice == Choice.ABSTAIN:
-                abstained += abs(weight)
+                abstained += max(moves)
+        needed = self.threshold
         text = f"log-odds {score / 1000:+.3f} of more than {needed / 1000:+.3f}"
-        if voted and score - out_weight > needed:
+        if voted and score - may_fall > needed:
             return Opinion(Verdict.YES, text)
         # While ballots are missing, a voter who abstained can still vote. So count that ballot as open.
-        if score + out_weight + (abstained if out else 0) <= needed:
+        if score + may_rise + (abstained if out else 0) <= needed:
             return Opinion(Verdict.NO, f"{text}, cannot be reached any more")
         if not out:
             return Opinion(Verdict.NO, "nobody voted yes or no")
