@@ -94,6 +94,7 @@ def test_a_change_holds(desk):
     assert (alerts_of(desk, change), told(desk)) == ((), [])
     state = desk.queue.state
     assert CardOutline(state, state.proposals[change.id]).standing[0].startswith("it has held: 0 of 100 cases")
+    assert "It has held: 0 of 100 cases" in change.to_markdown()
 
 
 def test_agents_get_the_event_and_a_coach_gets_its_cases(desk, lab):

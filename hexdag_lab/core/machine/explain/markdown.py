@@ -29,6 +29,7 @@ from . import checklist
 from .alert import Alert
 from .case_report import CaseReport, group_line
 from .needed import needed_for
+from .outcome import outcome_notes
 from .outline import CardOutline
 from .title import title_of
 
@@ -195,6 +196,7 @@ def _votes(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[
         yield f"Waits for {as_text(voters)}"
     else:
         yield f"Outcome: {proposal.state.value.capitalize()}"
+    yield from (as_text(note.capitalize()) for note in outcome_notes(state, proposal))
 
 
 def _fold(heading: str, lines: Iterable[str]) -> list[str]:
