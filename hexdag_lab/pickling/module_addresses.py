@@ -130,5 +130,5 @@ def _describe(original: Fact, found: Fact) -> str:
     if found.shown == original.shown or not (found.shown and original.shown):
         difference = f"`{original.path}` differs"
     text = f"`{original.variable}` of the module {original.source} has another address on the worker: {difference}"
-    fix = "configure it in a function, and name that on each node that uses it: @hx.node(setup=configure)"
+    fix = "import and configure it in a function, and name that on each node that uses it: @hx.node(setup=configure)"
     return safe(f"{text}. A worker imports that module afresh; {fix}")
