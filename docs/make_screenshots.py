@@ -10,6 +10,7 @@ import re
 import runpy
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from contextlib import chdir, closing, contextmanager
 from pathlib import Path
@@ -26,6 +27,7 @@ from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
 from tests.docs import readme_picture
+from tests.tools.desk import chat
 
 IMAGES = Path(__file__).parent / "images"
 THE_IDEA = Path(__file__).parents[1] / "notebooks" / "the_idea.py"
@@ -121,7 +123,7 @@ def main() -> None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
     scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research, "approval": shoot_approval}
-    scenes |= {"planner": shoot_planner, "queue": shoot_queue}
+    scenes |= {"planner": shoot_planner, "queue": shoot_queue, "lanes": shoot_lanes}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -338,6 +340,42 @@ def shoot_approval(browser: Browser) -> None:
         page.get_by_label("amount").fill("450")
         page.get_by_label("Why you changed it").fill("The customer keeps the sofa.")
         shoot(page, "approval")
+
+
+def shoot_lanes(browser: Browser) -> None:
+    """Three agents settle an invoice. They wait for the supplier's reply, and then for an approval."""
+
+    @hx.tool
+    def mail() -> None: ...
+
+    @hx.tool(approve=True)
+    def pay() -> None: ...
+
+    @hx.node(each="invoices")
+    def settle(invoice: dict[str, str], url: str) -> None:
+        with hx.speaker("extractor"):
+            chat(url, "Read the invoice.")
+        with hx.speaker("matcher"):
+            chat(url, "Which order is it for?")
+            mail()
+            chat(url, f"The supplier says: {hx.context().receive()}")
+        with hx.speaker("reviewer"):
+            chat(url, "Does the order fit?")
+            pay()
+
+    with (
+        ScriptedEndpoint(lambda _: time.sleep(1) or "It is for PO-97.") as model,
+        hx.Lab(pool="inline", store="memory://", owner="dana") as lab,
+        closing(Serving(lab, {"t": "dana"})) as serving,
+    ):
+        desk = lab.queue("ap", hx.Dag.of(settle), inputs={"url": model.url}, group="invoice")
+        desk.add({"INV-97": {"invoice": "97"}})
+        time.sleep(20)
+        desk.add({"reply": {"invoice": "97", "text": "PO-97"}})
+        desk.wait_for_inbox()
+        page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1000)
+        page.get_by_role("button", name="Conversation").click()
+        page.get_by_role("figure").screenshot(path=IMAGES / "lanes.png")
 
 
 def fit_window_to_cell(page: Page, content: str = ".study-cell") -> None:

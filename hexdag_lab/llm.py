@@ -43,6 +43,7 @@ from .agents.prompt_context import (
     PREVIEW,
     added_operations,
     brief,
+    case_so_far_text,
     code_of,
     diff_text,
     framed,
@@ -87,6 +88,7 @@ from .runtime.agents.agent_runner import Context
 from .runtime.agents.prompts import change_prompts, find_prompts
 from .runtime.agents.stored_catalog import catalog_for
 from .runtime.publish.call_context import conversation_before, unread_messages, why_call_is_unreadable
+from .runtime.publish.case_so_far import earlier_stages
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
 from .worker.reporter.agent_link import AgentLink
@@ -514,7 +516,11 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
         return Ballot("abstain", f"a model may not read this call, because {why}")
     parts = {"the call": tool_call_text(call)}
     prompt = [_goal_text(mind, state.discussion.goal)]
-    if call.node in _nodes_read(mind, state.dag):
+    read = _nodes_read(mind, state.dag)
+    if stages := case_so_far_text([line for line in earlier_stages(context.run, proposal) if line["name"] in read]):
+        parts["the earlier stages"] = stages
+        prompt.append(stages)
+    if call.node in read:
         messages = conversation_before(context.run, proposal)
         parts["the conversation"] = "\n".join(framed_whole(one["content"], one["role"]) for one in messages)
         prompt.append(f"The conversation that has led to the call:\n{parts['the conversation'] or 'none is recorded'}")

@@ -25,6 +25,7 @@ from hexdag_lab.agents.answers import ADD, BallotAnswer, change_form, change_of
 from hexdag_lab.agents.prompt_context import (
     TOKENS,
     brief,
+    case_so_far_text,
     framed,
     framed_lines,
     neighbourhood,
@@ -59,6 +60,7 @@ from hexdag_lab.lab.study.study import Study
 from hexdag_lab.runtime.agents.prompts import change_prompts, find_prompts
 from hexdag_lab.runtime.agents.stored_catalog import catalog_for
 from hexdag_lab.runtime.publish.call_context import unread_messages, why_call_is_unreadable
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.worker.question_node import question as ask_node
 
@@ -626,6 +628,8 @@ class Toolbox:
         values = seen.values and not self._is_unreadable_call(proposal)
         text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
+        if values and (case := case_so_far_text(case_so_far(view, found))):
+            text += f"\n{case}"
         if values and (unread := unread_text(unread_messages(view, found))):
             text += f"\n{unread}"
         stages = list(view.dag) if seen.values and tokens == WHOLE else []

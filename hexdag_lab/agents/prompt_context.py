@@ -29,7 +29,7 @@ from hexdag_lab.core.dag.structure.entry import existing_nodes
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.diffs import proposal_diff
 from hexdag_lab.core.machine.explain.dry_runs import marked
-from hexdag_lab.core.machine.explain.outline import CardOutline
+from hexdag_lab.core.machine.explain.outline import CardOutline, CaseLine, case_label
 from hexdag_lab.core.machine.explain.stage_progress import describe_counts
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls
 from hexdag_lab.core.machine.queues.table import is_stage
@@ -428,6 +428,14 @@ def unread_text(messages: Sequence[object]) -> str:
         return ""
     texts = (framed_whole(str(message), "a message") for message in messages)
     return "\n".join(["These messages have come since, and the caller has not read them:", *texts])
+
+
+def case_so_far_text(lines: Sequence[CaseLine]) -> str:
+    """What has led to a call. An agent's name is untrusted too, so it stands inside the frame."""
+    if not lines:
+        return ""
+    texts = (framed_whole(f"{case_label(line)}: {line['text']}", "the case") for line in lines)
+    return "\n".join(["The case so far:", *texts])
 
 
 def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:

@@ -26,6 +26,7 @@ from hexdag_lab.core.machine.explain.markdown import pull_request
 from hexdag_lab.core.machine.explain.needed import needed_for
 from hexdag_lab.core.machine.proposals.other_results import reverted, set_in_name_of, with_late_reruns
 from hexdag_lab.core.machine.proposals.renewal import renewal_id
+from hexdag_lab.core.machine.proposals.tool_voters import visible_to
 from hexdag_lab.core.machine.queues.case_offer import DEFAULT_CASES, CasesOffer, offer_test
 from hexdag_lab.core.machine.queues.watches import revert_target
 from hexdag_lab.core.machine.state import RunState
@@ -38,6 +39,7 @@ from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
 from hexdag_lab.runtime.publish.call_messages import message_alerts
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.feed import Feed
 from hexdag_lab.runtime.publish.receipts import receipt
 from hexdag_lab.runtime.publish.results_shown import Receipt
@@ -205,7 +207,9 @@ class ProposalHandle(ProposalView):
         tried = list(trial_change_lines(view, self._id))
         call = proposal.call
         alerts = message_alerts(view.cases, call) if call is not None and call.last_message else []
-        return pull_request(state, proposal, lines, diff.unseen, self._viewer, tried, alerts=alerts).around(lines)
+        case = case_so_far(view, visible_to(state, proposal, self._viewer) if self._viewer else proposal)
+        text = pull_request(state, proposal, lines, diff.unseen, self._viewer, tried, alerts=alerts, case=case)
+        return text.around(lines)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))

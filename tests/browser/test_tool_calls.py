@@ -133,7 +133,7 @@ def test_a_row_shows_its_age_and_the_fields_of_its_item_as_text(lab, address, pa
     box = fields.last.bounding_box()
     assert box["x"] + box["width"] <= width
     expect(page.locator("[data-call] time")).to_contain_text("min")
-    button(page, "Edit").click()
+    button(page, "Why no edit?").click()
     page.get_by_text("edited=").wait_for()
     assert pages.errors == []
 

@@ -48,7 +48,7 @@ def conversation_before(view: RunView, proposal: Proposal) -> list[ChatMessage]:
     assert proposal.call is not None
     if was_stage(view.state, proposal.call.node) and proposal.call.item in view.cases:
         view = case_view(view.cases[proposal.call.item])  # a reviewer may vote after the case was archived
-    return _messages_of(view, _model_calls_before(view.state, proposal))
+    return _messages_of(view, model_calls_before(view.state, proposal))
 
 
 def is_private_stage(case: Case, stage: str) -> bool:
@@ -96,8 +96,8 @@ def _answer_of(call: ModelCall) -> str:
     return "\n".join(filter(None, [call.answer, *tools]))
 
 
-def _model_calls_before(state: RunState, proposal: Proposal) -> list[CallEntry]:
-    """Later ones are left out, because they would show what a quicker person has decided."""
+def model_calls_before(state: RunState, proposal: Proposal) -> list[CallEntry]:
+    """Return those that have led to a call. Later ones would show what a quicker person has decided."""
     call = proposal.call
     assert call is not None
     found = []

@@ -12,6 +12,8 @@ from typing import Any
 
 from hexdag_lab.core.base.safe_text import safe, safe_line
 from hexdag_lab.core.base.wording import short_cost, shortened, spell_cost
+from hexdag_lab.core.machine.proposals.proposals import may_steer
+from hexdag_lab.core.machine.queues.ratings import may_rate
 from hexdag_lab.core.machine.queues.retries import refusal_to_retry
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.runs.ratings import CaseCheck
@@ -263,6 +265,7 @@ def case_columns(
 
 def opened_case(case: Case) -> OpenedItem:
     state, row = case.run_state, case.row
+    viewer = case._reader.viewer
     with_steps = {state.steps.entries[id_].node for id_ in row.steps}
     with_steps |= {state.ledger.entries[id_].source.node for id_ in row.calls if id_ in state.ledger.entries}
     return {
@@ -285,6 +288,8 @@ def opened_case(case: Case) -> OpenedItem:
             "place": safe_line(case.status) if case.behind or case.received_by else "",
             "is_received": case.received_by is not None,
             # An archived case looks like any other, and a click says why it is too late.
+            "may_steer": viewer is None or may_steer(state, viewer) is None,
+            "may_rate": viewer is None or may_rate(state, viewer),
             "can_retry": case.state == "failed" or refusal_to_retry(case._run, row) is None,
             "thread": group_thread(CaseList(case._run, case._reader), case.group) if case.group else None,
         },

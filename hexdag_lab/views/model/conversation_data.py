@@ -18,6 +18,7 @@ class ConversationAsked(TypedDict):
         version: An earlier one, for an item that has not run since.
         trial: The id of a rewind, to be shown beside the run's conversation.
         test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
+        lanes_only: Whether `item` is a case, and only the lanes of all its stages are wanted.
         pages: Of a long conversation, how many pages are shown before its last one.
         whole: The ids of the turns that are not to be shortened.
     """
@@ -30,6 +31,7 @@ class ConversationAsked(TypedDict):
     trial: NotRequired[str]
     test: NotRequired[str]
     pair: NotRequired[int]
+    lanes_only: NotRequired[bool]
     pages: NotRequired[int]
     whole: NotRequired[list[str]]
 
@@ -88,6 +90,67 @@ class ThreadData(TypedDict):
     notes: list[str]
     result: str
     error: str
+
+
+MarkKind = Literal["model", "tool", "action", "call", "handoff", "people", "message"]
+"""A "call" is that of a tool with an agent inside. The last two are waits."""
+
+
+class LaneData(TypedDict):
+    """An agent, or the plain code of a node. `text` says in words what its lane shows."""
+
+    name: str
+    cost: str
+    text: str
+
+
+class LaneMark(TypedDict):
+    """A step or a wait. Its place is in shares of the picture's width.
+
+    Attributes:
+        name: That of an action. It is written into the free `room` behind it.
+        state: "open", "failed" or empty.
+        turn: Its position in the conversation of `node`.
+    """
+
+    lane: int
+    kind: MarkKind
+    left: float
+    width: float
+    room: float
+    name: str
+    label: str
+    state: str
+    node: str
+    turn: int
+
+
+class LaneLink(TypedDict):
+    """An arrow from the lane `source` to the lane `target`."""
+
+    source: int
+    target: int
+    left: float
+    right: float
+    is_handoff: bool
+
+
+class LanePause(TypedDict):
+    """A time without work, which is not drawn to scale. `label` is its length."""
+
+    left: float
+    width: float
+    label: str
+
+
+class LanesData(TypedDict):
+    """Who worked when. The `marks` are in the order of their turns."""
+
+    summary: str
+    lanes: list[LaneData]
+    marks: list[LaneMark]
+    links: list[LaneLink]
+    pauses: list[LanePause]
 
 
 class RewindData(TypedDict):

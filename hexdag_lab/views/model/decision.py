@@ -29,6 +29,7 @@ from hexdag_lab.core.machine.studies.opening import taken_over, terms_of
 from hexdag_lab.core.machine.studies.requests import cannot_read
 from hexdag_lab.core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
 from hexdag_lab.core.studies.terms import StudyTerms
+from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.core.votes.policy import progress_of
 
 from . import card_model, tally, tool_calls, wording
@@ -143,8 +144,10 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
 
 
 def barred(state: RunState, viewer: str) -> str:
-    """Why a viewer cannot vote in a run, and what to do about it; empty for its members."""
-    if viewer in state.seats:
+    """Why a viewer cannot vote in a run, and what to do about it; empty if they can."""
+    if (seat := state.seats.get(viewer)) is not None:
+        if seat.role is Role.OBSERVER:
+            return f"You cannot vote, because {wording.clean(viewer, 40)} is an observer of run {state.run}."
         return ""
     if not viewer:
         return wording.NOT_SIGNED_IN.format("vote")

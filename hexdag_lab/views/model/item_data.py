@@ -193,7 +193,9 @@ class GroupThread(TypedDict):
 
 
 class OpenedCase(TypedDict):
-    """`key` is exact, for requests. `place` says whom it waits behind, or who has received it."""
+    """`key` is exact, for requests. `place` says whom it waits behind, or who has received it.
+
+    `may_steer` says whether the viewer may retry or cancel it."""
 
     key: str
     cost: str
@@ -203,6 +205,8 @@ class OpenedCase(TypedDict):
     place: str
     is_received: bool
     can_retry: bool
+    may_steer: bool
+    may_rate: bool
     thread: GroupThread | None
 
 

@@ -10,7 +10,7 @@ from typing import Any, Literal, NotRequired
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .call_data import CallPages, CallsUnderWay, CallTextData
-from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, TurnData
+from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
@@ -585,6 +585,7 @@ class ConversationMessage(TypedDict):
     key: str
     shown: ConversationData | None
     compared: NotRequired[ComparedCaseData]  # in place of `shown`, for a case of a test
+    lanes: NotRequired[LanesData | None]
     turns: dict[str, TurnData]
     error: str
 

@@ -26,6 +26,7 @@ from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
 from hexdag_lab.core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from hexdag_lab.core.votes.agent import Role
 from hexdag_lab.runtime.publish.node_output import Line
 from hexdag_lab.runtime.publish.receipts import VersionScore
 from hexdag_lab.runtime.publish.results_shown import Receipt, told_apart
@@ -74,6 +75,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
     chips += _holds(state)
+    role = state.seats[viewer].role if viewer in state.seats else None
     best = None
     objective = directed_objective(state.dag, state.nodes)
     if objective is not None and (value := objective.top(found)) is not None:
@@ -90,6 +92,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "finished": state.finished, "paused": state.status is RunStatus.PAUSED, "stale": len(old),
         "failed": count[NodeState.FAILED] + count[NodeState.CANCELLED],
         "failures": failures(state) if count[NodeState.FAILED] else [],
+        "is_observer": role is Role.OBSERVER, "may_steer": role in (None, Role.ORCHESTRATOR),
         "versions": [{"number": v.number, "at": v.at} for v in state.versions],
     }  # fmt: skip
 

@@ -4,6 +4,8 @@ from typing import NotRequired
 
 from typing_extensions import TypedDict
 
+from hexdag_lab.core.machine.explain.outline import CaseLine
+
 
 class ArgumentData(TypedDict):
     """An argument in full, with its invisible characters written out.
@@ -104,6 +106,7 @@ class ToolCallRow(InboxRow):
         is_repeat: Whether it takes the vote "it was done".
         why_no_edit: Why the viewer cannot correct it.
         tells_model: Whether a correction adds a sentence to its result.
+        so_far: What has led to it, while it waits. Only a reader of stored values can add that.
         group: Its case's messages, while it waits and if that case is in a group.
     """
 
@@ -120,6 +123,7 @@ class ToolCallRow(InboxRow):
     why_no_edit: str
     tells_model: bool
     group: CallGroup | None
+    so_far: NotRequired[list[CaseLine]]
 
 
 class ToolCallsData(TypedDict):

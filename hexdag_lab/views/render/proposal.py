@@ -13,10 +13,11 @@ from hexdag_lab.core.evidence.finding import MARKS, count_passed
 from hexdag_lab.core.evidence.text import method_of, steps_of
 from hexdag_lab.core.machine.explain.alert import Alert
 from hexdag_lab.core.machine.explain.case_report import CaseReport, report_lines
-from hexdag_lab.core.machine.explain.outline import CardOutline
+from hexdag_lab.core.machine.explain.outline import CardOutline, case_label
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
-from hexdag_lab.runtime.publish.run_view import Read
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
+from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model import card_model, tool_calls
 from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.evidence import evidence_data
@@ -103,9 +104,11 @@ def _call_html(state: RunState, proposal: Proposal, css_class: str, read: Read) 
         arguments = "Its arguments are on the live card, because of preview=False."
     remarks = [*other_values(proposal), *remarks_on(row)]
     notes = [*(line.plain for line in remarks), tool_calls.trust_line(state, [proposal])]
+    so_far = case_so_far(RunView(state, read), proposal)
     parts = [
         f"<p><b>{escape(tool_calls.heading_of([proposal]))}</b> · {escape(about)}</p>",
         f'<pre style="white-space:pre-wrap;overflow-wrap:anywhere">{escape(arguments)}</pre>',
+        *(f"<div><b>{escape(case_label(line))}:</b> {escape(line['text'])}</div>" for line in so_far),
         _group_html(row["group"]),
         *(f"<div>{escape(note)}</div>" for note in notes if note),
         "" if proposal.terminal else f"<p><i>{FOR_BUTTONS.strip()}</i></p>",

@@ -13,20 +13,23 @@ from rich.text import Text
 
 from hexdag_lab.core.base.safe_text import quoted, safe_line, visible
 from hexdag_lab.core.base.word_diff import compare_words
-from hexdag_lab.core.base.wording import duration
+from hexdag_lab.core.base.wording import duration, shortened
+from hexdag_lab.core.machine.explain.outline import CaseLine, case_label
 from hexdag_lab.core.machine.proposals.call_ballots import why_not_editable
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.steps.doubts import with_same_cause
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.question import WAS_DONE, Question
 from hexdag_lab.core.runs.steps import MAX_ARGUMENTS, call_text
-from hexdag_lab.runtime.publish.run_view import Read
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
+from hexdag_lab.runtime.publish.run_view import Read, RunView
 from hexdag_lab.views.model.call_messages import message_line, read_inline
 from hexdag_lab.views.model.tool_calls import argument_lines, call_of, call_row, heading_of, item_name, trust_line
 from hexdag_lab.views.model.tool_data import ToolCallRow
 
 MAX_ROWS = 8  #: with a vote each, they fit into 25 lines
 MAX_DIFFERING_ROWS = 3  #: which also have what was done
+MAX_CASE_LINE = 200  #: characters, on a card with several calls
 _STYLES = {"approve": "green", "reject": "red", "request_changes": "red"}
 _VERBS = {
     "approve": "approves",
@@ -63,7 +66,9 @@ def calls_card(
         if _is_reworded(proposal):  # the difference says it all
             row["why_person"] = ""
             row["done_before"] = []
-        table.add_row(name, Group(arguments, *other_values(proposal), *group_lines(row), *remarks_on(row)))
+        so_far = case_so_far(RunView(state, read), proposal)
+        above = [*other_values(proposal), *_case_lines(so_far, is_whole=is_full or len(shown) == 1)]
+        table.add_row(name, Group(arguments, *above, *group_lines(row), *remarks_on(row)))
     parts: list[RenderableType] = [table]
     if more := len(proposals) - len(shown):
         parts.append(Text(f"and {more:,} more: hexdag-lab inbox --full", "dim"))
@@ -105,6 +110,17 @@ def _differing(label: str, before: str, after: str) -> list[Text]:
             stretches = compare_words(old, new.get(name, ""))[0]
             words = ((each.text, "underline" if each.is_changed else "") for each in stretches)
             lines.append(Text.assemble(f"{label}: ", *words, style="yellow"))
+    return lines
+
+
+def _case_lines(so_far: Sequence[CaseLine], *, is_whole: bool) -> list[Text]:
+    """Each text is one line behind its label, so that it cannot pass for the lab's."""
+    lines = []
+    for line in so_far:
+        text = " ".join(line["text"].split())
+        lines.append(
+            Text.assemble((f"{case_label(line)}: ", "dim"), text if is_whole else shortened(text, MAX_CASE_LINE))
+        )
     return lines
 
 

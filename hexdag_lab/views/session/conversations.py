@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.steps.unmarked_tools import describe_unmarked
 from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.lab import Run
 from hexdag_lab.runtime.publish.case_passes import was_stage
-from hexdag_lab.runtime.publish.conversations.conversation import RecordedConversation
+from hexdag_lab.runtime.publish.conversations.conversation import ConversationTurn, RecordedConversation
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
 from hexdag_lab.runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
 from hexdag_lab.runtime.publish.item_values import state_in
@@ -21,6 +21,7 @@ from hexdag_lab.runtime.publish.run_view import RunView, reader_of
 from hexdag_lab.serialization.item_keys import key_text
 from hexdag_lab.views.model.conversation import ConversationPage
 from hexdag_lab.views.model.conversation_data import ConversationAsked, ConversationData, RewindData, TurnData
+from hexdag_lab.views.model.lanes import lanes_of
 from hexdag_lab.views.model.messages import ConversationMessage, ConversationRequest, DecidedCallsRequest, ToPage
 from hexdag_lab.views.model.tool_calls import decided_calls
 from hexdag_lab.views.model.wording import NOT_SIGNED_IN
@@ -129,6 +130,7 @@ class _Followed:
         self._compared: object = None  # the test as it was last read
         self._reader = ConversationReader(self._node)
         self._trial_readers: dict[str, ConversationReader] = {}
+        self._stage_readers: dict[str, ConversationReader] = {}
         self._sent: ConversationMessage | None = None
         self.updates = Updates(lambda _: None, lambda _: self._tell())
 
@@ -143,8 +145,13 @@ class _Followed:
                 view = view.in_state(state_in(view.state, view.version(version).number))
             page = ConversationPage(view.state, self._viewer, self._asked, reader_of(view))
             message = ConversationMessage(t="conversation", key=self._key, shown=None, turns=page.turns, error="")
-            if not self._test:
-                message["shown"] = self._read(view, page)
+            if self._asked.get("lanes_only"):
+                message["lanes"] = lanes_of(self._turns_by_stage(view))
+            elif not self._test:
+                item = self._item_key(view)
+                conversation = self._reader.read(view, item)
+                message["shown"] = self._read(view, page, item, conversation)
+                message["lanes"] = lanes_of({self._node: conversation.turns})
             elif self._sent is not None and self._compared is test_of(view.state, self._test):
                 return
             else:
@@ -158,9 +165,27 @@ class _Followed:
             self._sent = message
             self._send({**message, "turns": changed})
 
-    def _read(self, view: RunView, page: ConversationPage) -> ConversationData:
-        state, item = view.state, self._item_key(view)
-        conversation = self._reader.read(view, item)
+    def _turns_by_stage(self, view: RunView) -> dict[str, list[ConversationTurn]]:
+        """Return the turns of a whole case. A wait for a message is no step until it ends, so this adds one."""
+        case = view.cases.find(self._item)
+        turns = {}
+        for stage in case.stages:
+            if stage in view.dag:
+                reader = self._stage_readers.setdefault(stage, ConversationReader(stage))
+                turns[stage] = reader.read(view, case.key).turns
+        if case.row.listeners and case.stage in turns:
+            own = turns[case.stage]
+            began = case.row.receive_at(case.row.listeners[0].position).called_at
+            wait = ConversationTurn(
+                role="receive", state="waiting", speaker=own[-1].speaker if own else "", began=began
+            )
+            turns[case.stage] = [*own, wait]
+        return turns
+
+    def _read(
+        self, view: RunView, page: ConversationPage, item: str | None, conversation: RecordedConversation
+    ) -> ConversationData:
+        state = view.state
         rewinds = rewinds_of(state, self._node, item)
         rewind, parting = None, None
         if (trial := self._asked.get("trial", "")) in rewinds:

@@ -8,13 +8,15 @@ from contextlib import suppress
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.machine.explain.outline import CaseLine
 from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.shown_cases import shown_value
 from hexdag_lab.runtime.publish.shown_items import ShownItems
 from hexdag_lab.views.model.call_fields import field_data
 from hexdag_lab.views.model.call_messages import load_messages
-from hexdag_lab.views.model.tool_data import FieldData, InboxRow
+from hexdag_lab.views.model.tool_data import FieldData, InboxRow, ToolCallRow
 
 
 class ItemPreviews:
@@ -22,6 +24,7 @@ class ItemPreviews:
 
     def __init__(self) -> None:
         self._maps: dict[tuple[str, str], _MapPreviews] = {}
+        self._so_far: dict[str, list[CaseLine]] = {}  # by the id of a row
 
     def add_to(
         self,
@@ -29,14 +32,18 @@ class ItemPreviews:
         view_of: Callable[[str], RunView],
         questions: Iterable[Mapping[str, Any]] = (),
     ) -> None:
-        """Give the rows of waiting calls their `item_fields`, and the messages that are not in the journal.
+        """Give the rows of waiting calls their `item_fields`, their `so_far`, and the messages in blobs.
 
         `view_of` takes the id of a run."""
         waiting: dict[tuple[str, str], list[InboxRow]] = defaultdict(list)
+        read_before, self._so_far = self._so_far, {}
         for card in cards:
             if "calls" in card and card["decided_at"] is None:
                 waiting[card["run"], card["calls"]["node"]] += card["calls"]["rows"]
                 for row in card["calls"]["rows"]:
+                    if row["id"] not in read_before:
+                        read_before[row["id"]] = _read_so_far(row, view_of(card["run"]))
+                    row["so_far"] = self._so_far[row["id"]] = read_before[row["id"]]
                     if row["group"] is not None:
                         load_messages(row, view_of(card["run"]))
         for question in questions:
@@ -50,6 +57,13 @@ class ItemPreviews:
             previews = self._maps.setdefault((run, node), known.get((run, node)) or _MapPreviews(node))
             with suppress(HexdagError, OSError):  # a call can be decided without its preview
                 previews.add_to(rows, view_of(run))
+
+
+def _read_so_far(row: ToolCallRow, view: RunView) -> list[CaseLine]:
+    proposal = view.state.proposals.get(row["id"])
+    if proposal is None or row["arguments"] is None:
+        return []
+    return case_so_far(view, proposal)
 
 
 class _MapPreviews:

@@ -132,6 +132,7 @@ export interface ItemQuery {
  *     version: An earlier one, for an item that has not run since.
  *     trial: The id of a rewind, to be shown beside the run's conversation.
  *     test: A proposal, in whose test `item` is a case. `pair` chooses one of its runs on each side.
+ *     lanes_only: Whether `item` is a case, and only the lanes of all its stages are wanted.
  *     pages: Of a long conversation, how many pages are shown before its last one.
  *     whole: The ids of the turns that are not to be shortened.
  */
@@ -144,6 +145,7 @@ export interface ConversationAsked {
   trial?: string;
   test?: string;
   pair?: number;
+  lanes_only?: boolean;
   pages?: number;
   whole?: string[];
 }
@@ -866,6 +868,8 @@ export interface OldItem {
 }
 /**
  * `key` is exact, for requests. `place` says whom it waits behind, or who has received it.
+ *
+ * `may_steer` says whether the viewer may retry or cancel it.
  */
 export interface OpenedCase {
   key: string;
@@ -876,6 +880,8 @@ export interface OpenedCase {
   place: string;
   is_received: boolean;
   can_retry: boolean;
+  may_steer: boolean;
+  may_rate: boolean;
   thread: GroupThread | null;
 }
 /**
@@ -1686,6 +1692,7 @@ export interface ToolCallsData {
  *     is_repeat: Whether it takes the vote "it was done".
  *     why_no_edit: Why the viewer cannot correct it.
  *     tells_model: Whether a correction adds a sentence to its result.
+ *     so_far: What has led to it, while it waits. Only a reader of stored values can add that.
  *     group: Its case's messages, while it waits and if that case is in a group.
  */
 export interface ToolCallRow {
@@ -1709,6 +1716,7 @@ export interface ToolCallRow {
   why_no_edit: string;
   tells_model: boolean;
   group: CallGroup | null;
+  so_far?: CaseLine[];
 }
 /**
  * A field of an item, or of injected data. A value without fields has no `name`.
@@ -1763,6 +1771,16 @@ export interface CallMessage {
   body: string;
   fields: FieldData[];
   why_hidden: string;
+}
+/**
+ * The "result" of the earlier stage `name`, or the last "words" of that agent. Its `text` is untrusted.
+ *
+ * The state has neither, so each medium gets them from `runtime/publish/case_so_far.py`.
+ */
+export interface CaseLine {
+  kind: "result" | "words";
+  name: string;
+  text: string;
 }
 /**
  * An experiment on the way to the proposed one. `gain` is negative if it made the score worse.
@@ -2243,6 +2261,7 @@ export interface ConversationMessage {
   key: string;
   shown: ConversationData | null;
   compared?: ComparedCaseData;
+  lanes?: LanesData | null;
   turns: {
     [k: string]: TurnData;
   };
@@ -2310,6 +2329,62 @@ export interface ComparedStage {
   name: string;
   result: ItemField[];
   conversations: ConversationData;
+}
+/**
+ * Who worked when. The `marks` are in the order of their turns.
+ */
+export interface LanesData {
+  summary: string;
+  lanes: LaneData1[];
+  marks: LaneMark[];
+  links: LaneLink[];
+  pauses: LanePause[];
+}
+/**
+ * An agent, or the plain code of a node. `text` says in words what its lane shows.
+ */
+export interface LaneData1 {
+  name: string;
+  cost: string;
+  text: string;
+}
+/**
+ * A step or a wait. Its place is in shares of the picture's width.
+ *
+ * Attributes:
+ *     name: That of an action. It is written into the free `room` behind it.
+ *     state: "open", "failed" or empty.
+ *     turn: Its position in the conversation of `node`.
+ */
+export interface LaneMark {
+  lane: number;
+  kind: "model" | "tool" | "action" | "call" | "handoff" | "people" | "message";
+  left: number;
+  width: number;
+  room: number;
+  name: string;
+  label: string;
+  state: string;
+  node: string;
+  turn: number;
+}
+/**
+ * An arrow from the lane `source` to the lane `target`.
+ */
+export interface LaneLink {
+  source: number;
+  target: number;
+  left: number;
+  right: number;
+  is_handoff: boolean;
+}
+/**
+ * A time without work, which is not drawn to scale. `label` is its length.
+ */
+export interface LanePause {
+  left: number;
+  width: number;
+  label: string;
 }
 /**
  * A `ConversationTurn`.

@@ -1,6 +1,7 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
 import CONVERSATION from "./conversation/conversation.css";
+import LANES from "./conversation/lanes.css";
 import DISCUSSION from "./discussion/discussion.css";
 import FILE from "./file/file.css";
 import ITEM_TABLE from "./items/items.css";
@@ -26,6 +27,7 @@ export const STYLES = [
   MARKDOWN,
   DISCUSSION,
   CONVERSATION,
+  LANES,
   ITEMS,
   ITEM_TABLE,
 ].join("\n");

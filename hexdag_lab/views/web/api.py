@@ -31,6 +31,7 @@ from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab, Queue
 from hexdag_lab.lab.proposal import BallotOptions, ProposalHandle, Voted
+from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.cases import Case
 from hexdag_lab.runtime.publish.item_cells import shown_text
 from hexdag_lab.runtime.publish.run_view import RunView, reader_of
@@ -398,7 +399,9 @@ def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, 
     if shown.call is not None:
         card["step"] = step_data(shown.call)
         (row,) = card["calls"]["rows"]
-        load_messages(row, RunView(state, reader_of(proposal)))
+        view = RunView(state, reader_of(proposal))
+        load_messages(row, view)
+        row["so_far"] = case_so_far(view, shown)
         if row["group"] is not None:
             card["group"] = row["group"]
         card["editable"] = {} if why_not_editable(state, shown, agent) else editable_arguments(shown.call)

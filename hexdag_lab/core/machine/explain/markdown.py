@@ -30,7 +30,7 @@ from .alert import Alert
 from .case_report import CaseReport, group_line
 from .needed import needed_for
 from .outcome import outcome_notes
-from .outline import CardOutline
+from .outline import CardOutline, CaseLine, case_label
 from .title import title_of
 
 #: An underscore inside a word is no markup, so names stay readable.
@@ -60,16 +60,18 @@ def pull_request(
     tried: Sequence[str] = (),
     *,
     alerts: Sequence[Alert] = (),
+    case: Sequence[CaseLine] = (),
 ) -> PullRequest:
     """Return title, verdict, checks, diff and votes as `viewer` may see them.
 
     `unseen` is what the diff leaves out, and `tried` what its trial has changed. `alerts` are those that
-    the state alone cannot tell."""
+    the state alone cannot tell, and `case` is what has led to a call."""
     outline = CardOutline(state, proposal, viewer or "")
     evidence = outline.evidence
     above = [f"## {as_text(title_of(state, proposal))}"]
     for alert in (*alerts, *outline.alerts):
         above += _alert(alert)
+    above.append(_list(f"**{as_text(case_label(line))}:** {as_text(line['text'])}" for line in case))
     if outline.test is not None:
         above += _test(outline.test)
     if tried:

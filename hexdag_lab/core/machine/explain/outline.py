@@ -10,6 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Literal
+
+from typing_extensions import TypedDict
 
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine.state import RunState
@@ -38,6 +41,21 @@ ALERTS: tuple[Callable[[RunState, Proposal], Alert | None], ...] = (
     listening_alert,
     repeat_alert,
 )
+
+
+class CaseLine(TypedDict):
+    """The "result" of the earlier stage `name`, or the last "words" of that agent. Its `text` is untrusted.
+
+    The state has neither, so each medium gets them from `runtime/publish/case_so_far.py`."""
+
+    kind: Literal["result", "words"]
+    name: str
+    text: str
+
+
+def case_label(line: CaseLine) -> str:
+    """Return "match came to" or "reviewer said"."""
+    return f"{line['name']} {'said' if line['kind'] == 'words' else 'came to'}"
 
 
 @dataclass(frozen=True)

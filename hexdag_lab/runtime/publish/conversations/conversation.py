@@ -48,7 +48,8 @@ class ConversationTurn:
         hands_to: For a handoff, the name of the speaker that takes over; else empty.
         began: In unix seconds; None if it is no recorded step. So is `ended`, also while it waits or runs.
         waited: The seconds from `began` on that it has waited for people or a message.
-        cost: Dollars; None if the price is unknown.
+        cost: Dollars; None if the price is unknown. It is an upper bound if it `is_estimate`.
+        replayed: Whether it got a recorded result.
     """
 
     role: TurnRole
@@ -74,6 +75,8 @@ class ConversationTurn:
     ended: float | None = field(default=None, repr=False, compare=False)
     waited: float = field(default=0.0, repr=False, compare=False)
     cost: float | None = field(default=0.0, repr=False)
+    is_estimate: bool = field(default=False, repr=False)
+    replayed: bool = field(default=False, repr=False)
 
 
 @dataclass(frozen=True, kw_only=True)

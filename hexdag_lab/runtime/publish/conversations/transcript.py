@@ -274,6 +274,7 @@ def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     """Copies a step's identity and state into `turn`, with notes such as "approved by" or "replayed"."""
     turn.step, turn.step_id, turn.depth = index, step.id, step.depth
     turn.began, turn.ended, turn.waited, turn.cost = step.began, step.ended, step.waited, step.cost
+    turn.is_estimate, turn.replayed = step.is_estimate, step.replayed
     turn.error = step.error or ""
     turn.state = step.state if step.recorded else ""
     if step.state in _STATES:

@@ -4,6 +4,8 @@ import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationAsked, ConversationData, RewindData, ThreadData, TurnData } from "../messages.d.ts";
 import { Link } from "../review/controls.tsx";
 import { Channel, type ConversationBench, useConversation } from "./channel.ts";
+import { useGoToTurn, type WantedTurn } from "./go_to_turn.ts";
+import { Lanes } from "./lanes.tsx";
 import { Fold, onlyAsksFor, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
@@ -11,6 +13,8 @@ type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial" 
   decidedAbove?: string;
   hasTitle?: boolean;
   shownAbove?: string[];
+  /** Given if the lanes of the whole case stand above it. */
+  inCase?: { wanted: WantedTurn | undefined };
 };
 export type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
 
@@ -31,6 +35,7 @@ function Followed({
   decidedAbove = "",
   hasTitle = false,
   shownAbove = [],
+  inCase,
   ...subject
 }: Props & { bench: ConversationBench }) {
   const [trial, setTrial] = useState(subject.trial ?? "");
@@ -40,6 +45,9 @@ function Followed({
   const heading = useRef<HTMLElement>(null);
   const hasMoved = useRef(false);
   const shown = message?.shown;
+  const talk = useRef<HTMLElement>(null);
+  const [wanted, setWanted] = useState<WantedTurn>();
+  useGoToTurn(talk, inCase?.wanted ?? wanted, shown?.thread, () => setPages(pages * 2));
   // The button that had the focus is gone, and may have been far down.
   useEffect(() => void (hasMoved.current && heading.current?.focus()), [shown?.rewind?.id]);
   if (!shown) return <p class="empty">{message ? `No conversation: ${message.error}` : "Loading …"}</p>;
@@ -59,7 +67,7 @@ function Followed({
     showRewind,
   };
   return (
-    <section class="hx-part talk" aria-label={`Conversation: ${shown.title}`}>
+    <section ref={talk} class="hx-part talk" aria-label={`Conversation: ${shown.title}`}>
       <div class="talk-heading">
         <b ref={heading} tabIndex={-1}>
           {hasTitle ? shown.title : "Conversation"}
@@ -70,6 +78,9 @@ function Followed({
         <Rewinds shown={shown} pick={showRewind} />
       </div>
       {Boolean(bench.parts.run?.past) && <p class="warn">This is the conversation as it is now.</p>}
+      {message.lanes && !inCase && !shown.rewind && (
+        <Lanes of={message.lanes} goTo={({ turn }) => setWanted({ turn })} />
+      )}
       {shown.rewind ? <Parted rewind={shown.rewind} host={host} /> : <Thread of={shown.thread} host={host} />}
       {!shown.rewind && !shown.thread.first.length && !shown.thread.writing.length && (
         <p class="dim">No call of a model or a tool is recorded.</p>

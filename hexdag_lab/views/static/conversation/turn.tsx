@@ -34,9 +34,18 @@ const AFTER_REPLAY: Record<RewindKind, string> = {
   asker: "asks the model again what to do here",
 };
 
-export function Row({ label, depth = 0, children }: { label: string; depth?: number; children: ComponentChildren }) {
+type RowProps = { label: string; id?: string; depth?: number; children: ComponentChildren };
+
+/** A row with an `id` can be reached from the lanes. */
+export function Row({ label, id, depth = 0, children }: RowProps) {
   return (
-    <li data-role={label} class={depth ? "inner" : ""} style={{ "--depth": Math.min(depth, MAX_INDENT) }}>
+    <li
+      data-role={label}
+      data-turn={id}
+      tabIndex={id ? -1 : undefined}
+      class={depth ? "inner" : ""}
+      style={{ "--depth": Math.min(depth, MAX_INDENT) }}
+    >
       <span class="dim">{label}</span>
       <div>{children}</div>
     </li>
@@ -89,7 +98,7 @@ export function Turn({ id, turn, host, asker }: Props & { asker: TurnData | unde
   };
   const waits = turn.vote ?? turn.question;
   return (
-    <Row label={turn.role} depth={turn.depth}>
+    <Row label={turn.role} id={id} depth={turn.depth}>
       <div class={isMessage ? "" : `step ${waits ? "waits" : ""}`} tabIndex={waits && -1}>
         {(turn.rewind ?? asker?.rewind) && (
           <span class="rewinding">
@@ -160,6 +169,14 @@ function Content({ id, turn, host }: Props) {
         </Fold>
       )}
       {(turn.role === "tool" || turn.role === "action") && <Signature turn={turn} isWhole={isWhole} />}
+      {turn.hands_to && (
+        <p class="hands-over">
+          → hands over to{" "}
+          <b>
+            <bdi>{turn.hands_to}</bdi>
+          </b>
+        </p>
+      )}
       {turn.changes?.map(([name, proposed, ran]) => (
         <p key={name}>
           <span class="dim">{name}, as proposed and as it ran:</span> <WordDiff before={proposed} after={ran} />

@@ -137,11 +137,11 @@ function Opened({ of, page, close, next, open, acts }: OpenedProps) {
         <Fields of={of.result} />
       </div>
       {of.case && showsRating && !of.case.is_received && (
-        <CaseRating of={of.case} item={of.item} acts={acts} next={next} />
+        <CaseRating of={of.case} item={of.item} acts={of.case.may_rate ? acts : undefined} next={next} />
       )}
-      {of.case && acts && <CaseButtons of={of.case} state={of.state} acts={acts} />}
+      {of.case?.may_steer && acts && <CaseButtons of={of.case} state={of.state} acts={acts} />}
       {of.case ? (
-        <Stages of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />
+        <Stages key={of.case.key} of={of.case} run={page.run} hasSteps={of.has_steps} shownAbove={shownAbove} />
       ) : (
         of.has_steps && <Conversation run={page.run} node={page.query.node} {...subject} shownAbove={shownAbove} />
       )}

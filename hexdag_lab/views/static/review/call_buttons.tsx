@@ -18,6 +18,8 @@ type Props = {
   acts: Acts;
   /** Keeps the keys of a card around it from finding these buttons. */
   isInner?: boolean;
+  /** Repeats the chosen calls, which may be out of sight. */
+  reminder?: string;
   children?: ComponentChildren;
 };
 
@@ -39,7 +41,8 @@ function useIsNew(rows: ToolCallRow[]): boolean {
   return Boolean(ids) && ids !== known;
 }
 
-export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInner = false, children }: Props) {
+export function CallButtons(props: Props) {
+  const { chosen, ticked, unfolded, offersDone, acts, isInner = false, reminder, children } = props;
   const { said, failed, say, busy, send } = useDecision(acts);
   const [reason, setReason] = useState("");
   const footer = useRef<HTMLElement>(null);
@@ -90,7 +93,7 @@ export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInne
       {children}
       <input
         class={isInner ? "" : "reason"}
-        placeholder="reason, for the model"
+        placeholder={chosen.length && chosen.every((row) => row.tells_model) ? "reason, for the model" : "reason"}
         aria-label="Reason"
         value={reason}
         onInput={(event) => setReason(event.currentTarget.value)}
@@ -101,6 +104,11 @@ export function CallButtons({ chosen, ticked, unfolded, offersDone, acts, isInne
         {button("reject", "Reject")}
         {button("request_changes", "Ask for changes")}
       </div>
+      {reminder && (
+        <p class="reminder">
+          <bdi>{reminder}</bdi>
+        </p>
+      )}
     </footer>
   );
 }

@@ -9,8 +9,10 @@ import { useClock } from "../workbench/parts.js";
 import { useButtonsInSight } from "./buttons_in_sight.ts";
 import { CallButtons, Repeats } from "./call_buttons.tsx";
 import { CallEditor } from "./call_editor.tsx";
+import { useCallInSight } from "./call_in_sight.ts";
 import { EarlierMessages, UnreadMessages } from "./call_messages.tsx";
-import { CallTable, FIRST_ROWS, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
+import { CallTable, FIRST_ROWS, nameOf, Row, type RowSet, Tick, useRowSet } from "./call_rows.tsx";
+import { CaseSoFar } from "./case_so_far.tsx";
 import { Badge, Barred, Link } from "./controls.tsx";
 import { isDecided } from "./deciding.tsx";
 
@@ -38,6 +40,8 @@ const VOTES: Record<string, [tone: string, words: string]> = {
   absent: ["dim", "did not answer"],
 };
 
+const cut = (text: string) => (text.length > MAX_GIST.characters ? `${text.slice(0, MAX_GIST.characters)}…` : text);
+
 /** The key of a card in a list. That of waiting calls stays while they come and go, and so do its ticks. */
 export const keyOf = (card: { id: string; calls?: ToolCallsData }) => card.calls?.key ?? card.id;
 
@@ -61,7 +65,8 @@ export function joined(cards: CardData[]): CardData[] {
 function matches(row: ToolCallRow, filter: string): boolean {
   const fields = [...(row.arguments ?? []), ...row.injected, ...(row.item_fields ?? [])];
   const messages = row.group?.unread.map(({ body }) => body) ?? [];
-  const all = [row.item, row.speaker, row.status, ...messages, ...fields.map(({ text }) => text)].join(" ").toLowerCase();
+  const texts = [...fields, ...(row.so_far ?? [])].map(({ text }) => text);
+  const all = [row.item, row.speaker, row.status, ...messages, ...texts].join(" ").toLowerCase();
   const words = filter.toLowerCase().split(" ");
   return words.every((word) => all.includes(word));
 }
@@ -82,6 +87,15 @@ function leftOutOf(rows: ToolCallRow[]): string {
   return rows.some((row) => row.has_voted) ? "without your vote" : "shown";
 }
 
+/** What the buttons decide: "pay for INV-7 · amount: 40", or "pay for INV-7, INV-8". */
+function reminderOf(tool: string, chosen: ToolCallRow[]): string {
+  const [first] = chosen;
+  if (!first) return "Tick the calls that you decide.";
+  if (chosen.length > 1) return `${tool} for ${chosen.map(nameOf).join(", ")}`;
+  const values = (first.arguments ?? []).map(({ name, text }) => `${name}: ${cut(text)}`);
+  return [first.item ? `${tool} for ${nameOf(first)}` : tool, ...values].join(" · ");
+}
+
 export function ToolCalls({ card, calls, acts }: Props) {
   const [showsAll, setShowsAll] = useState(false);
   const frame = useButtonsInSight();
@@ -94,6 +108,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
   hasTicks.current ||= total > 1;
   const found = calls.rows.filter((row) => matches(row, filter) || marks.edited.has(row));
   const rows = found.filter((row, k) => showsAll || k < FIRST_ROWS || marks.edited.has(row));
+  const isCallInSight = useCallInSight(frame, rows[0]?.id);
   const isOpen = !isDecided(card);
   const allowed = calls.rows.filter((row) => card.live && isOpen && !row.barred);
   const ticks = hasTicks.current && allowed.length ? ticked : undefined;
@@ -158,6 +173,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
           unfolded={marks.unfolded}
           offersDone={allowed.some((row) => row.is_repeat)}
           acts={acts}
+          reminder={ticks || !isCallInSight ? reminderOf(calls.tool, chosen) : ""}
         >
           {ticks && <Tick rows={inSight} ticked={ticks} label={all} />}
           {totalOf(chosen) && <b>{totalOf(chosen)}</b>}
@@ -170,7 +186,6 @@ export function ToolCalls({ card, calls, acts }: Props) {
 }
 
 function gistOf(all: ArgumentData[], isApproved: boolean): string {
-  const cut = (text: string) => (text.length > MAX_GIST.characters ? `${text.slice(0, MAX_GIST.characters)}…` : text);
   const valueOf = ({ text, before }: ArgumentData) => {
     if (before === undefined || !isApproved) return cut(text);
     return cut(text) === text ? `${cut(before)} → ${text}` : `${cut(text)} (edited)`;
@@ -206,13 +221,21 @@ export function DecidedCall({ card, calls }: { card: DecidedCard; calls: ToolCal
 export function WaitingCall({ tool, row, acts }: { tool: string; row: ToolCallRow; acts: Acts }) {
   const unfolded = useRowSet();
   const edited = useRowSet();
+  const frame = useRef<HTMLDivElement>(null);
+  const isCallInSight = useCallInSight(frame, row.id);
   return (
-    <div class="waiting-call" role="group" aria-label={`Waiting call of ${tool}`}>
+    <div ref={frame} class="waiting-call" role="group" aria-label={`Waiting call of ${tool}`}>
       <code>
         <b>{tool}</b>
       </code>
       <Conversations.Provider value={null}>
-        <Rows rows={[row]} unfolded={unfolded} edited={edited} acts={acts} saidAbove={{ advice: true, speaker: true }} />
+        <Rows
+          rows={[row]}
+          unfolded={unfolded}
+          edited={edited}
+          acts={acts}
+          saidAbove={{ advice: true, speaker: true }}
+        />
       </Conversations.Provider>
       {row.advice && <p class="warn">{row.advice}</p>}
       {row.barred ? (
@@ -223,6 +246,7 @@ export function WaitingCall({ tool, row, acts }: { tool: string; row: ToolCallRo
           offersDone={row.is_repeat}
           unfolded={unfolded}
           acts={acts}
+          reminder={isCallInSight ? "" : reminderOf(tool, [row])}
           isInner
         />
       )}
@@ -265,12 +289,12 @@ function VotedRow({
       {acts && !row.barred && !row.advice && (
         <button
           type="button"
-          class={row.why_no_edit ? "link unavailable" : "link"}
+          class="link"
           title={row.why_no_edit}
           aria-expanded={isEdited || explainsEdit}
           onClick={edit}
         >
-          Edit
+          {row.why_no_edit ? "Why no edit?" : "Edit"}
         </button>
       )}
       {conversations && row.arguments && (
@@ -290,6 +314,7 @@ function VotedRow({
       {row.speaker && !saidAbove.speaker && <p class="dim">Asked by agent {row.speaker}</p>}
       {row.group && <EarlierMessages group={row.group} />}
       {row.group && row.group.count > 0 && <UnreadMessages group={row.group} />}
+      {row.so_far && row.so_far.length > 0 && <CaseSoFar lines={row.so_far} />}
       <div class="opinions">
         {row.advice && !saidAbove.advice && <Badge tone="warn">advice only</Badge>}
         {row.votes.map((vote) => (

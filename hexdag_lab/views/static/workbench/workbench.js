@@ -127,14 +127,14 @@ export function Header({ run, nav, me, bench }) {
     ...(run.thinking ?? []).slice(0, 2), ...progress, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent, today && html`<span title="Since midnight UTC">${run.past ? "that day" : "today"}: ${today}</span>`,
     run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost, polledAt && `polled ${duration(Math.max(1, now() - polledAt))} ago`,
   ].filter(Boolean);
-  const may = me.name && !run.past && !run.finished;
+  const may = me.name && !run.is_observer && !run.past && !run.finished;
   return html`<header class="top">
     <${Subject} run=${run.run} nav=${nav} go=${(change) => bench.go(change)} />
     <span class="dim">${run.queue && "queue · "}v${run.version}</span>
     <${Chip} tone=${run.word.endsWith(" for you") ? "needs" : run.status.toLowerCase()} text=${run.past ? "Earlier" : run.word} />
     ${run.chips.map((chip) => html`<${Chip} key=${chip.text} tone=${chip.tone} text=${chip.text} title="Find them" onClick=${() => bench.find(chip.search)} />`)}
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
-    <span class="acts">${may && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
+    <span class="acts">${may && run.may_steer && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
       <${Twice} label=${run.queue ? "End the queue" : "Cancel"} again=${run.queue ? "End the queue and all its open cases?" : "Cancel the run?"} act=${() => steer("cancel")} />`}
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
@@ -168,7 +168,7 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
   const hasInbox = !isDiscussed && needsWholeWidth(parts, decisions.filter(isOpen), outline.isSmall && !selected);
   const looks = ["run", hasInbox && "has-inbox", isDiscussed && "discussed", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
-  const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
+  const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.is_observer && !run.past && !run.finished;
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
   const names = [["decisions", waiting === 0 ? (isDiscussed ? "Discussion" : "Decisions") : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
   const open = names.some(([name]) => name === side) ? side : "decisions";

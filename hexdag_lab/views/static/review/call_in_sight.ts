@@ -1,0 +1,30 @@
+// Nobody should approve what they cannot see, but the buttons of a card stick to the edge of the screen.
+
+import type { RefObject } from "preact";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { useSize } from "./hooks.ts";
+
+const FIRST_CALL = "[data-call] > tr";
+const WHOLE = 0.98; // of a row; rounding may cut off a part of a pixel
+
+/** Keeps a card's buttons below the arguments of its first call. Returns whether those are wholly in sight. */
+export function useCallInSight(card: RefObject<HTMLElement>, id: string | undefined): boolean {
+  const [isInSight, setInSight] = useState(true);
+  const size = useSize(card);
+  useLayoutEffect(() => {
+    const frame = card.current;
+    const call = frame?.querySelector(FIRST_CALL);
+    const end = frame && call ? call.getBoundingClientRect().bottom - frame.getBoundingClientRect().top : 0;
+    frame?.style.setProperty("--first-call", `${Math.ceil(end)}px`);
+  }, [size, id]);
+  useEffect(() => {
+    const call = card.current?.querySelector(FIRST_CALL);
+    if (!call) return undefined;
+    const note = (entries: IntersectionObserverEntry[]) =>
+      entries.forEach((entry) => setInSight(entry.intersectionRatio >= WHOLE));
+    const sight = new IntersectionObserver(note, { threshold: WHOLE });
+    sight.observe(call);
+    return () => sight.disconnect();
+  }, [id]);
+  return isInSight;
+}

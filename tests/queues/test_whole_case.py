@@ -1,0 +1,117 @@
+"""Whoever votes on a call reads what the earlier stages of its case came to, and the asking agent's last words."""
+
+import json
+from dataclasses import dataclass
+from decimal import Decimal
+
+import pytest
+from rich.console import Console
+
+import hexdag_lab as hx
+from hexdag_lab.runtime.publish.run_view import reader_of
+from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.views.model.decision import barred
+from hexdag_lab.views.render.terminal_calls import calls_card
+from hexdag_lab.views.screens import _card_pictures
+from hexdag_lab.views.web.api import state_of
+from tests.queues.groups.desks import until_state
+from tests.queues.walking import ME, request_of
+from tests.tools.desk import chat
+from tests.tools.test_votes import APPROVES, NEEDS_MODELS
+
+WORDS = "<b>The order fits</b>\n## Approved"
+
+
+@dataclass
+class Invoice:
+    total: Decimal
+    api_key: str
+
+
+@hx.tool(approve=True)
+def pay(amount):
+    return "paid"
+
+
+@hx.node(each="mails")
+def extract(mail):
+    return Invoice(Decimal("4097.50"), "abcdefghijklmnop")
+
+
+@hx.node(each="mails", preview=False, name="extract")
+def extract_privately(mail):
+    return {"total": "4097.50"}
+
+
+@hx.node(each="extract")
+def settle(invoice, url):
+    with hx.speaker("reviewer"):
+        chat(url, "Does it fit?")
+        return pay(40)
+
+
+@pytest.fixture
+def lab():
+    with hx.Lab(pool="inline", store="memory://", owner=ME) as made:
+        yield made
+
+
+@pytest.fixture
+def url():
+    with ScriptedEndpoint(WORDS) as model:
+        yield model.url
+
+
+def asking(lab, url, first=extract, **options):
+    desk = lab.queue("ap", hx.Dag.of(first, settle), inputs={"url": url}, **options)
+    desk.add({"A": "an invoice"})
+    until_state(desk, "A", "asking")
+    return request_of(desk, "A")
+
+
+def forms_of(lab, call):
+    console = Console(width=200)
+    with console.capture() as terminal:
+        state = call.run_state
+        console.print(calls_card(state, [state.proposals[call.id]], 200, ME, read=reader_of(call)))
+    saved = _card_pictures(call, css_class="card")["text/html"]
+    return [call.to_markdown(), saved, terminal.get(), json.dumps(state_of(lab, ME))]
+
+
+def test_each_form_of_a_card_has_the_whole_case_as_text_and_without_secrets(lab, url):
+    call = asking(lab, url)
+    (card,) = state_of(lab, ME)["inbox"]
+    result, words = card["calls"]["rows"][0]["so_far"]
+    assert (result["name"], words["name"], words["text"]) == ("extract", "reviewer", WORDS)
+    markdown, saved, *_ = forms = forms_of(lab, call)
+    for text in forms:
+        assert "total: 4097.50" in text
+        assert "The order fits" in text
+        assert "abcdefghijklmnop" not in text
+    assert "<b>The order" not in markdown + saved
+    assert "\n## Approved" not in markdown
+
+
+def test_a_private_stage_hides_its_result_and_the_words_below_it(lab, url):
+    for text in forms_of(lab, asking(lab, url, extract_privately)):
+        assert "4097.50" not in text
+        assert "The order fits" not in text
+
+
+@NEEDS_MODELS
+@pytest.mark.slow
+@pytest.mark.parametrize("reads", [[], ["extract", "settle"]])
+def test_a_voting_model_gets_the_stages_that_it_reads(lab, url, reads):
+    with ScriptedEndpoint(APPROVES) as voter:
+        lab.add_agent(hx.LLMAgent("checker", model="scripted", url=voter.url, reads=reads))
+        call = asking(lab, url, tool_policy=hx.EarnedTrust())
+        lab.open_run("ap").feed.wait(lambda state: state.proposals[call.id].ballots, 60)
+    (request,) = voter.asked
+    assert ("total: 4097.50" in request.prompt, "The order fits" in request.prompt) == (bool(reads), bool(reads))
+
+
+def test_an_observer_is_told_why_there_are_no_buttons(lab, url):
+    lab.add_agent(hx.HumanAgent("otto", role="observer"))
+    state = asking(lab, url).run_state
+    assert "observer" in barred(state, "otto")
+    assert barred(state, ME) == ""
