@@ -96,7 +96,7 @@ MarkKind = Literal["model", "tool", "action", "call", "handoff", "people", "mess
 """A "call" is that of a tool with an agent inside. The last two are waits."""
 
 
-class LaneData(TypedDict):
+class AgentLane(TypedDict):
     """An agent, or the plain code of a node. `text` says in words what its lane shows."""
 
     name: str
@@ -147,7 +147,7 @@ class LanesData(TypedDict):
     """Who worked when. The `marks` are in the order of their turns."""
 
     summary: str
-    lanes: list[LaneData]
+    lanes: list[AgentLane]
     marks: list[LaneMark]
     links: list[LaneLink]
     pauses: list[LanePause]

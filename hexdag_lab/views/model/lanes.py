@@ -13,7 +13,7 @@ from typing import NamedTuple
 from hexdag_lab.core.base.wording import counted, duration, first_few, short_cost
 from hexdag_lab.runtime.publish.conversations.conversation import ConversationTurn
 
-from .conversation_data import LaneData, LaneLink, LaneMark, LanePause, LanesData, MarkKind
+from .conversation_data import AgentLane, LaneLink, LaneMark, LanePause, LanesData, MarkKind
 from .wording import clean
 
 MAX_MARKS = 500
@@ -228,7 +228,7 @@ def _times(spans: Sequence[_Span]) -> str:
     return " · ".join(parts)
 
 
-def _lane(name: str, spans: Sequence[_Span]) -> LaneData:
+def _lane(name: str, spans: Sequence[_Span]) -> AgentLane:
     calls = [span.turn for span in spans if span.kind == "model"]
     cost = _money(calls)
     parts = [counted(len(calls), "model call") if calls else "", cost, _times(spans)]

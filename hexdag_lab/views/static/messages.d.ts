@@ -2335,7 +2335,7 @@ export interface ComparedStage {
  */
 export interface LanesData {
   summary: string;
-  lanes: LaneData1[];
+  lanes: AgentLane[];
   marks: LaneMark[];
   links: LaneLink[];
   pauses: LanePause[];
@@ -2343,7 +2343,7 @@ export interface LanesData {
 /**
  * An agent, or the plain code of a node. `text` says in words what its lane shows.
  */
-export interface LaneData1 {
+export interface AgentLane {
   name: string;
   cost: string;
   text: string;
