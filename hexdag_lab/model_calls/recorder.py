@@ -169,7 +169,8 @@ def speaker(name: str) -> Iterator[None]:
         >>> with hx.speaker("billing"):
         ...     answer = client.chat.completions.create(model="gpt-4o", messages=messages)
     """
-    if not isinstance(name, str) or not name.strip():
+    given: object = name  # a user may pass anything
+    if not isinstance(given, str) or not given.strip():
         raise SchemaError(f'hx.speaker takes a name, as in `with hx.speaker("billing"):`, not {brief(name)}')
     token = _speaker.set("" if _current_scope() == _NO_SCOPE else name)
     try:

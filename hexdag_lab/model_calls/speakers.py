@@ -68,8 +68,8 @@ def running_agent() -> str:
             asked.add(package)
             if name := _name_in_context(package):
                 return name
-        elif (path := _path_in(module)) and (name := _name_in_frame(frame, path)) is not None:
-            return name
+        elif (path := _path_in(module)) and (in_frame := _name_in_frame(frame, path)) is not None:
+            return in_frame
     return next(filter(None, map(_name_in_context, _IN_CONTEXT)), "")
 
 

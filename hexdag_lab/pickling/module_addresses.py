@@ -43,7 +43,7 @@ def addresses_in_modules(modules: Iterable[str], setup: Any) -> list[Fact]:
     of_setup = walk_globals(setup, _is_entered, MAX_PARTS) if setup else ()
     configured = {id(part.value) for parts in of_setup for part in parts if is_instance(part.value)}
     seen = set(configured)
-    facts = []
+    facts: list[Fact] = []
     for module in loaded:
         for name, value in _objects_in(module):
             if id(value) not in seen:

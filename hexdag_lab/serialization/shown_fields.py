@@ -33,7 +33,7 @@ MAX_LEVELS = 12  #: a value may contain itself
 #: The characters of a text and the parts of a value that are kept, until the fields fit.
 _LIMITS = ((MAX_WHOLE, 5_000), (8_000, 500), (1_000, 200), (100, 50))
 _DECIMAL = "!decimal"  # a table sorts it as a number, and shows all its digits
-_LISTS = list | tuple | set | frozenset
+_LISTS = (list, tuple, set, frozenset)
 WRITTEN_AS_TEXT = date | time | timedelta | UUID | PurePath | Number
 
 
@@ -62,7 +62,7 @@ def with_fields(ref: ValueRef, value: Any) -> ValueRef:
     if ref.codec != "pickle":
         return ref
     with suppress(Exception):  # reading a value runs the code of any class
-        if fields_of(value) is None and not isinstance(value, _LISTS | WRITTEN_AS_TEXT | Enum):
+        if fields_of(value) is None and not isinstance(value, (*_LISTS, WRITTEN_AS_TEXT, Enum)):
             return ref
         for max_text, max_parts in _LIMITS[1:] if ref.size > MAX_WHOLE else _LIMITS:
             packed = _FieldWriter(max_text, max_parts).pack(value)

@@ -176,7 +176,8 @@ def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
 def _source_from_row(row: Sequence[Any], definitions: Sequence[Definition]) -> NodeSource:
     """Decodes a stored `NodeSource`, whose row refers to the shared `definitions` by index."""
     module, call, indexes, options, uses, *more = row
-    held, tools, set_by_main, *_ = *more, (), (), ()
+    padded: list[Any] = [*more, (), (), ()]  # earlier formats lack the last columns
+    held, tools, set_by_main, *_ = padded
     return NodeSource(
         module=str(module),
         call=str(call),
