@@ -199,6 +199,7 @@ bench: install ## the published figures
 	$(BIN)/python -m tests.benchmarks.votes
 	$(BIN)/python -m tests.benchmarks.earned_trust
 	$(BIN)/python -m tests.benchmarks.case_verdicts
+	$(BIN)/python -m tests.benchmarks.change_outcomes
 	$(BIN)/python -m tests.benchmarks.stores
 	$(BIN)/python -m tests.benchmarks.attach
 	$(BIN)/python -m tests.benchmarks.brief
