@@ -1,6 +1,7 @@
 """The rule for a change's verdict, on cases that are written as letters: x is wrong, o is right, and ? is open."""
 
 from itertools import product
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -8,6 +9,7 @@ from hypothesis import strategies as st
 from scipy.stats import hypergeom
 
 from hexdag_lab.core.evidence.change_outcome import RISK, CaseEnd, Period, is_worse, period_of, rule_on_change
+from tests.benchmarks.change_outcomes import first_alarm, share_worse, step
 
 ENDS = {"x": True, "o": False, "?": None}
 
@@ -66,3 +68,11 @@ def test_what_has_held_cannot_become_worse(before, after, rng):
     if rule_on_change(cases(before), cases(after)) == "held":
         ended = [[rng.choice("xo") if letter == "?" else letter for letter in side] for side in (before, after)]
         assert rule_on_change(cases(ended[0]), cases([*ended[1], *"x" * (100 - len(after))])) == "held"
+
+
+@pytest.mark.slow
+def test_few_changes_without_effect_are_worse_and_most_faults_are_found_early():
+    rng = Random(10)
+    assert share_worse(rng, [step(0.05, 0.05)] * 300) <= 0.05
+    alarms = [first_alarm(rng, step(0.05, 0.35)) or 101 for _ in range(1000)]
+    assert sum(alarm <= 20 for alarm in alarms) >= 850

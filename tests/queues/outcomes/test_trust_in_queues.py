@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence.change_outcome import Period
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.proposals.outcomes import lessons
@@ -100,6 +101,9 @@ def test_the_changes_of_an_earlier_release_get_no_verdict_and_keep_their_lessons
     desk.handle(*[CRASHES, FINE] * 5)
     events = [event for event in desk.queue.events() if not isinstance(event, ev.ChangeWentWrong | ev.OutcomeRecorded)]
     state = replayed(replace(e, is_watched=False) if isinstance(e, ev.VersionCommitted) else e for e in events)
+    desk.change()
+    state = replayed((event for event in desk.queue.events() if event.seq > state.seq), state)
+    assert outcome_of(state, 8).before == Period(50, 5)
     assert [outcome_of(state, version) for version in range(1, 8)] == [None] * 7
     assert [(lesson.good, lesson.why) for lesson in lessons(state)] == [(True, "it has lasted")]
 

@@ -25,8 +25,7 @@ from hexdag_lab.core.machine.explain.work import (
     records_in,
     scored_in,
 )
-from hexdag_lab.core.machine.queues.table import queue_of
-from hexdag_lab.core.machine.queues.watches import is_watched
+from hexdag_lab.core.machine.queues.watches import is_watched, outcome_of
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal, ProposalState
@@ -158,13 +157,20 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
         return None if objective.good is None else (objective.good, objective.why)
     if own and all(state.nodes[name].state is NodeState.SUCCEEDED for name in own):
         return True, "its nodes completed"
-    lasted = state.version >= proposal.version + WATCHED or state.status is RunStatus.SUCCEEDED
-    return (True, "it has lasted") if lasted and not own else None
+    return (True, "it has lasted") if _has_lasted(state, proposal.version) and not own else None
+
+
+def _has_lasted(state: RunState, version: int) -> bool:
+    if state.status is RunStatus.SUCCEEDED:
+        return True
+    if state.queue is not None and is_watched(state.queue, version + WATCHED):
+        return False  # the changes of release 0.8 keep their lessons, and give no further ones by growing old
+    return state.version >= version + WATCHED
 
 
 def _turned_out_in_queue(state: RunState, version: int, change: Changeset) -> tuple[bool, str] | None:
     """Judges a queue's change by its cases. "Worse" and the revert that follows are one lesson."""
-    outcome = queue_of(state).outcomes.get(str(version))
+    outcome = outcome_of(state, version)
     if outcome is not None and outcome.teaches_trust and outcome.verdict == "worse":
         return False, f"it was worse: {outcome.comparison}"
     for later in state.versions[version : version + WATCHED]:
