@@ -17,7 +17,7 @@ WIDTH = 79  #: columns
 #: every command, by task
 TASKS = {
     "Run a graph": "demo new run serve runs attach retry rerun run-stale set-result revert finish",
-    "Work with a queue": "add cases rate",
+    "Work with a queue": "add cases rate health",
     "Review and decide": "inbox vote answer tell try test pull judge trust simulate-votes",
     "Read what has happened": "steps items conversation calls diff compare code story replay audit",
     "Check and improve a prompt or a notebook": "check improve history experiments submit finish-study "

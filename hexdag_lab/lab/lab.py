@@ -237,7 +237,7 @@ class Lab:
             self.tool_policy = tool_policy_of(tool_policy)
             self._given, self._store_key = given, key_of(store)
             self._drafts: dict[str, SharedDraft] = {}
-            self._notifiers = Notifiers(self._watched)
+            self._notifiers = Notifiers(self._watched, lambda work: self._connection.in_store(work))
             person = owner if isinstance(owner, Agent) else HumanAgent(owner or login())
             own = (regions or pool, store, blobs, workers, threads, standby)
             launch = Launch.of(*own, person.id, **how) if controller == "process" else None

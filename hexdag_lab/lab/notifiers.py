@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from hashlib import sha256
 from typing import Any
 
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.agents.notices import chosen_notices, linked
 from hexdag_lab.runtime.agents.notifier import Messenger, Notifier
+from hexdag_lab.runtime.agents.told import InStore, ToldSeries
 from hexdag_lab.runtime.agents.webhook import Webhook
 
 
 class Notifiers:
     """One notifier for each address and filter, so that running a cell again sends no notice twice."""
 
-    def __init__(self, states: Callable[[], Iterable[RunState]]) -> None:
+    def __init__(self, states: Callable[[], Iterable[RunState]], in_store: InStore) -> None:
         self._states = states
+        self._in_store = in_store
         self._made: dict[tuple[Any, ...], Notifier] = {}
 
     def to(self, where: Webhook | str, person: str | None, about: Iterable[str] | None, link: str) -> Notifier:
@@ -28,9 +31,12 @@ class Notifiers:
         key = (door, person, kinds, link)
         if key not in self._made:
             deliver = (lambda notice: door.deliver(linked(notice, link))) if link else door.deliver
+            # Enough digits to tell a few addresses apart, and too few to find a password by them.
+            address = f"{sha256(door.url.encode()).hexdigest()[:4]} {person or ''}"
             self._made[key] = Notifier(
                 self._states, deliver, door.host,
                 wanted=lambda notice: notice.is_among(kinds) and person in (None, notice.body["person"]),
+                series=ToldSeries(self._in_store, address),
             )  # fmt: skip
         return self._made[key]
 

@@ -19,11 +19,13 @@ from typing import TYPE_CHECKING, NamedTuple
 from hexdag_lab.cli.parser import Commands, screen
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.wording import counted, size
+from hexdag_lab.core.machine.queues.troubles import NO_LEADER
+from hexdag_lab.lab.run_index import GOING_ON, run_rows
 from hexdag_lab.ports import Store
 from hexdag_lab.runtime.journal import missing_blobs, store_schema
 from hexdag_lab.runtime.journal.run_list import listed_runs
 from hexdag_lab.runtime.pools.dask import packages
-from hexdag_lab.runtime.stores import store_of, where
+from hexdag_lab.runtime.stores import open_store, store_of, where
 from hexdag_lab.runtime.stores.sqlite_file import NETWORK_FIX, network_problem
 from hexdag_lab.worker.sandbox.confine import obstacle
 
@@ -43,6 +45,7 @@ class CheckResult(NamedTuple):
     found: str
     fix: str = ""
     details: tuple[str, ...] = ()  # printed below the table, where hashes are not wrapped
+    is_warning: bool = False  # the machine is fine, so the exit code stays 0
 
 
 def add(commands: Commands) -> None:
@@ -60,7 +63,10 @@ def _doctor(options: argparse.Namespace) -> int:
 
     table, problems = Table.grid("", "", Column(overflow="fold"), padding=(0, 2)), 0  # never cut a path
     results = list(findings(options.store, options.pool, options.port))
-    for what, found, fix, _ in results:
+    for what, found, fix, _, is_warning in results:
+        if is_warning:
+            table.add_row(Text("warning", "yellow"), what, Text(found))
+            continue
         table.add_row(Text("error", "bold red") if fix else Text("ok", "green"), what, Text(found))
         if fix:
             problems += 1
@@ -71,7 +77,10 @@ def _doctor(options: argparse.Namespace) -> int:
     for result in results:
         for line in result.details:
             console.print(Text(line), soft_wrap=True)
-    console.print(count if problems else "no problems found", highlight=False)
+    summary = count if problems else "no problems found"
+    if warnings := sum(result.is_warning for result in results):
+        summary = f"{counted(problems, 'error')} and {counted(warnings, 'warning')} found"
+    console.print(summary, highlight=False)
     return 1 if problems else 0
 
 
@@ -201,6 +210,18 @@ def _stored(url: str) -> Iterator[CheckResult]:
     yield (key := _key(folder / "key"))
     if not opened.fix and not key.fix:  # reading the key would change its mode
         yield from asyncio.run(_blobs(url))
+    if not opened.fix:
+        yield from asyncio.run(_queues_without_leader(url))
+
+
+async def _queues_without_leader(url: str) -> list[CheckResult]:
+    try:
+        async with open_store(url) as store:
+            rows = await run_rows(store, None)
+    except (HexdagError, OSError, ValueError) as error:
+        return [CheckResult("queues", f"not checked: {error}", is_warning=True)]
+    idle = (row.id for row in rows if row.cases is not None and row.status in GOING_ON and not row.led)
+    return [CheckResult("queues", f"queue {id_} has {NO_LEADER}", is_warning=True) for id_ in idle]
 
 
 def _disk(directory: Path) -> CheckResult:

@@ -77,7 +77,7 @@ def add(commands: Commands) -> None:
         command.add_argument("--by", default=None, help="who changes the queue; default: your login name")
 
 
-def _open(lab: Lab, options: argparse.Namespace) -> Queue:
+def open_queue(lab: Lab, options: argparse.Namespace) -> Queue:
     queue = lab.open_run(options.queue)
     if not isinstance(queue, Queue):
         fix = "make a queue in Python, with lab.queue(name, dag)"
@@ -87,7 +87,7 @@ def _open(lab: Lab, options: argparse.Namespace) -> Queue:
 
 def _add(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
-        queue = _open(lab, options)
+        queue = open_queue(lab, options)
         cases = read_cases(Path(options.file), options.key, options.encoding)
         if not options.exact_keys:
             check_spelling(cases, set(queue.cases))
@@ -111,7 +111,7 @@ def _cases(options: argparse.Namespace) -> None:
     if (options.search or options.state) and (options.retry is not None or options.retry_listening or options.cancel):
         raise ValueError("--search and --state only filter the list; give --retry or --cancel the keys of the cases")
     with watched(options.store) as lab:
-        queue = _open(lab, options)
+        queue = open_queue(lab, options)
         if options.show is not None:
             _print_case(queue, queue.cases.find(options.show))
             return
@@ -137,7 +137,7 @@ def _rate(options: argparse.Namespace) -> None:
         raise ValueError(f"--expect takes JSON, as in {EXPECT}: {error}") from None
     with watched(options.store) as lab:
         rating = None if options.rating == "none" else options.rating
-        _open(lab, options).rate(options.key, rating, options.note, expect, by=options.by, via="cli")
+        open_queue(lab, options).rate(options.key, rating, options.note, expect, by=options.by, via="cli")
     print(safe_line(f"case {options.key} is {f'rated {rating}' if rating else 'not rated'}"))
 
 

@@ -8,6 +8,7 @@ import logging
 import os
 import signal
 import sys
+import time
 from functools import partial
 
 from hexdag_lab.cli.parser import Commands, must_exist
@@ -22,8 +23,10 @@ from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS
 from hexdag_lab.runtime.pools import checked_regions, pool_from_text
 from hexdag_lab.runtime.stores import where
+from hexdag_lab.runtime.thread import result, submitted
 
 MIN_TTL = 1.0  #: seconds of a lease
+TIME_FORMAT = "%Y-%m-%d %H:%M:%S%z"  #: at the start of each line of the log
 
 
 def add(commands: Commands) -> None:
@@ -113,7 +116,7 @@ def _served(options: argparse.Namespace, how: str) -> None:
         raise ValueError(f"--region {options.region} needs a pool with regions: --pool {options.region}=ADDRESS,…")
     if options.store.startswith("memory:"):
         raise ValueError("other processes cannot use a store in memory; use --store sqlite:///PATH")
-    logging.basicConfig(format="%(asctime)s %(message)s", level=logging.WARNING, stream=sys.stderr)
+    logging.basicConfig(format="%(asctime)s %(message)s", datefmt=TIME_FORMAT, level=logging.WARNING, stream=sys.stderr)
     asyncio.run(_run(options, how))
 
 
@@ -127,16 +130,17 @@ async def _run(options: argparse.Namespace, how: str) -> None:
         "capabilities": tuple(options.can),
     }
     entrance = LeaderOptions.of(options.pool, options.store, options.blobs, *pool, may_lead=True, **service)
-    say = partial(print, f"hexdag-lab {how}: {where(options.store)}:", flush=True)
+    say = partial(_print_with_time, f"hexdag-lab {how}: {where(options.store)}:")
     owner = options.owner or login()
     announced = Announcement(options.store, owner)
     leading = Service(entrance, owner, say, announced, getattr(options, "idle", None))
-    notifiers = Notifiers(leading.states)
+    loop = asyncio.get_running_loop()
+    notifiers = Notifiers(leading.states, lambda work: result(submitted(work(entrance.store), loop)))
     for text in [*options.notify, *os.environ.get("HEXDAG_NOTIFY", "").split()]:
         person, address = _recipient(text)
         notifiers.to(address, person, None, options.link)
     for number in (signal.SIGTERM, signal.SIGINT):  # a clean stop releases the lease
-        asyncio.get_running_loop().add_signal_handler(number, leading.stop)
+        loop.add_signal_handler(number, leading.stop)
     stand_in = StandIn(options.store, owner, leading.states)
     try:
         await (leading.up() if how == "up" else leading.standby())
@@ -144,6 +148,10 @@ async def _run(options: argparse.Namespace, how: str) -> None:
         notifiers.end()
         await asyncio.to_thread(stand_in.end)
     say("has ended")
+
+
+def _print_with_time(prefix: str, text: str) -> None:
+    print(time.strftime(TIME_FORMAT), prefix, text, flush=True)
 
 
 def _recipient(text: str) -> tuple[str | None, str]:

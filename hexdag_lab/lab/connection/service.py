@@ -29,6 +29,7 @@ from hexdag_lab.runtime.thread import set_within
 from .connect import LeaderOptions
 from .launch import LEADS
 from .registry import Announcement
+from .service_log import ServiceLog
 
 POLL_INTERVAL = 0.2  #: seconds between two checks for a leader
 TIMEOUT = 20.0  #: seconds for a service to end that was told to
@@ -114,6 +115,7 @@ class Service:
         """Lead until the end. Returns None if that was requested, otherwise the error."""
         self._announced.made(True)
         self._controller = controller
+        controller.on_commit = ServiceLog(self._say).write
         adopting = asyncio.create_task(self._adopt(controller))
         ended = asyncio.create_task(controller.ended())
         stopping = asyncio.create_task(self._stop_or_idle(controller))

@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from hexdag_lab.core.base.canon import hash_of
 from hexdag_lab.core.base.safe_text import safe_line
-from hexdag_lab.core.base.wording import listed
+from hexdag_lab.core.base.wording import counted, duration, listed
 from hexdag_lab.core.evidence.digits import margin_of, rounded_pair
 from hexdag_lab.core.machine.explain.approvals import describe_change
 from hexdag_lab.core.machine.explain.dry_runs import marked, status_text
@@ -34,6 +34,7 @@ from hexdag_lab.core.machine.studies.opening import evidence_now
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.proposals.tool_call import caller_in
+from hexdag_lab.core.runs.budget import DAY
 from hexdag_lab.core.runs.experiment import BASELINE, ControlOutcome
 from hexdag_lab.core.runs.question import Question
 from hexdag_lab.core.runs.run import NodeState, RunStatus
@@ -47,6 +48,7 @@ MIN_FAILURES = 3  #: in a row, to poll or to load a version, before people are t
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 WORSE = "worse"  #: the kind of a notice that more cases go wrong since a change
 APPROVALS = "approvals"  #: the kind of a warning that a change touches `approve=`
+WAITED = "waited"  #: the field of a reminder that has the seconds for which its request has waited
 RULES = "rules"  #: that of a warning that somebody has lost a say
 
 
@@ -76,12 +78,15 @@ def chosen_notices(about: Iterable[str] | None, webhook: bool = False) -> frozen
 class Notice(NamedTuple):
     """One thing to tell one person. `id` stays the same however often it is sent.
 
-    Those with the same `topic`, such as the calls of one tool, are sent as one, which has their ids in `covers`."""
+    Those with the same `topic`, such as the calls of one tool, are sent as one, which has their ids in `covers`.
+    Of a `series`, at most one is sent in an hour, and only if its `news_at` is later than that of the last one."""
 
     id: str
     body: dict[str, Any]
     topic: str = ""
     covers: frozenset[str] = frozenset()
+    series: str = ""
+    news_at: float = 0.0
 
     def is_among(self, kinds: Collection[str]) -> bool:
         """Whoever hears of decisions also hears of a change that may take those away, or is to be reverted."""
@@ -115,10 +120,40 @@ def _notices(state: RunState, now: float, since: float) -> Iterator[Notice]:
         yield from _worse_notices(state, state.queue, since)
         yield from _queue_notices(state, state.queue)
     by_topic: dict[str, list[Notice]] = {}
-    for notice in _decisions(state, now):
+    decisions = list(_decisions(state, now))
+    for notice in decisions:
         by_topic.setdefault(notice.topic or notice.id, []).append(notice)
     for group in by_topic.values():
         yield _bundle(group) if group[0].topic else group[0]
+    if state.queue is not None:
+        yield from _long_wait_notices(state, decisions, now)
+        yield from _failed_case_notices(state, state.queue)
+
+
+def _long_wait_notices(state: RunState, decisions: list[Notice], now: float) -> Iterator[Notice]:
+    """Yields one reminder for each person whom requests have needed for a day: that of the latest of them."""
+    overdue: dict[str, list[Notice]] = {}
+    for notice in decisions:
+        if notice.body["type"] == NoticeKind.NEEDED and now >= notice.body["opened_at"] + DAY:
+            overdue.setdefault(notice.body["person"], []).append(notice)
+    for person, group in overdue.items():
+        latest = max(group, key=lambda notice: notice.body["opened_at"])
+        opened = latest.body["opened_at"]
+        series = f"{state.run}/waited/{person}"
+        id_ = f"{series}/{opened:.3f}"
+        body = {**latest.body, "id": id_, "type": NoticeKind.REMINDER.value, "count": len(group), WAITED: now - opened}
+        yield Notice(id_, body, series if latest.topic else "", series=series, news_at=opened)
+
+
+def _failed_case_notices(state: RunState, queue: QueueState) -> Iterator[Notice]:
+    """Yields the number of failed cases, unless the notices of an outage or of held groups tell of them."""
+    failed = queue.count("failed")
+    if queue.outage is not None or failed <= len(holding_cases(queue)):
+        return
+    reason = f"`hexdag-lab cases {state.run} --state failed` lists them. You hear of further ones at most once an hour."
+    for notice in _of_queue(state, f"failed/{queue.failed_at:.3f}", f"has {counted(failed, 'failed case')}", reason):
+        series = f"{state.run}/failed/{notice.body['person']}"
+        yield notice._replace(body={**notice.body, "count": failed}, series=series, news_at=queue.failed_at)
 
 
 def _bundle(group: list[Notice]) -> Notice:
@@ -437,7 +472,11 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     who = f"item {body['item']} of {body['by']}" if "item" in body else body["by"]
     who = caller_in(who, [body.get("speaker", "")])
     lines = [f"{who} {what}: {action}", *body.get(APPROVALS, ()), f"“{body['reason']}”" if body.get("reason") else ""]
-    if body.get("count", 1) > 1:
+    if WAITED in body:
+        title = f"{person}: run {run} still needs you"
+        verb = "has" if body["count"] == 1 else "have"
+        lines.append(f"{counted(body['count'], 'request')} {verb} waited for {duration(body[WAITED])} or more")
+    elif body.get("count", 1) > 1:
         lines.append(f"{body['count']:,} {'questions' if body['kind'] == 'question' else 'calls'} like this wait")
     lines += body.get("study", ())
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]

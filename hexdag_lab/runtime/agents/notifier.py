@@ -1,8 +1,8 @@
 """`Notifier`: looks at runs once a second in its own thread, and sends notices to people.
 
 It only reads published states, so no run waits for it or fails because of it. A failed notice is sent again at growing
-intervals, and finally given up, which is logged and counted. The notifier stores nothing: after a crash, all notices
-that still hold are sent again, under the same ids.
+intervals, and finally given up, which is logged and counted. After a crash, the notices that still hold are sent again,
+under the same ids. Only those of a series are not: see `ToldSeries`.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from hexdag_lab.core.base.errors import HexdagError, SchemaError
 from hexdag_lab.core.machine.state import RunState
 
 from .notices import DECISIONS, Notice, as_message, notices
+from .told import ToldSeries
 
 PACE = 1.0  #: seconds between looks, and before the second try of a notice; twice as many before each further one
 TRIES = 8  #: of one notice, over about two minutes
@@ -47,9 +48,11 @@ class Notifier:
     def __init__(
         self, states: Callable[[], Iterable[RunState]], deliver: Callable[[Notice], None], name: str,
         pace: float = PACE, wanted: Callable[[Notice], bool] = lambda notice: notice.is_among(DECISIONS),
+        *, series: ToldSeries | None = None,
     ) -> None:  # fmt: skip
         self._states, self._deliver, self._name, self._pace = states, deliver, name, pace
         self._wanted, self._since = wanted, time.time()
+        self._series = series or ToldSeries()
         self.sent = self.failed = self.lost = 0
         self.trouble = ""
         self._told: set[str] = set()
@@ -88,6 +91,8 @@ class Notifier:
 
     def _is_known(self, notice: Notice) -> bool:
         """Whether the person has heard of all in a bundle, or recently of a part that still waits."""
+        if notice.series:
+            return not self._series.is_due(notice, time.time())
         told, at = self._bundles.get(notice.topic, (frozenset(), 0.0))
         if told.isdisjoint(notice.covers):
             return False
@@ -104,6 +109,8 @@ class Notifier:
         if self.trouble:
             _log.warning("%s takes notices again", self._name)
         self.trouble = ""
+        if notice.series:
+            self._series.record(notice, time.time())
         self.sent += 1
         self._told.add(notice.id)
         return True

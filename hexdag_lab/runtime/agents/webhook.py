@@ -48,6 +48,8 @@ class Webhook:
       instead of `proposal`.
     - `count` says how many calls of one tool, or questions of a map's items, wait. The other fields are those of the
       oldest, without its arguments.
+    - `waited` is in the reminder of a queue's request that has waited for a day, and has its seconds. `count` then says
+      how many have waited as long or longer.
     - `reason` is the proposer's text, cut to 500 characters.
     - `new_code` and `set_by_hand` name up to 20 nodes or inputs whose code or values need review.
     - `opened_at` and `deadline` are in Unix time.

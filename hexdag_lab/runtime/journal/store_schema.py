@@ -170,10 +170,15 @@ def pins(run: str) -> str:
     return f"pins/{run}"
 
 
+def told(run: str) -> str:
+    """The key of what people have last heard of a queue's failed cases and long waits."""
+    return f"told/{run}"
+
+
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
     keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices, queue_cell
-    return [key(run) for key in (*keys, pins)]
+    return [key(run) for key in (*keys, told, pins)]
 
 
 def reply_key(command: str) -> str:

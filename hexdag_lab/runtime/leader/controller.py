@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from typing import Any
@@ -18,6 +18,7 @@ from typing import Any
 from hexdag_lab.core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError, error_with_fix
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
 from hexdag_lab.core.machine.state import RunState
@@ -96,6 +97,8 @@ class Controller:
         self._ended = asyncio.Event()
         self._turn = asyncio.Lock()  # held during a step, and while a run is deleted
         self.broken: Exception | None = None
+        #: gets a run's state before and after each commit, and the events between them
+        self.on_commit: Callable[[RunState, RunState, Sequence[AnyEvent]], None] | None = None
 
     # -- life
 
@@ -441,6 +444,8 @@ class Controller:
         for run in batch.started:
             self._runs.forget_damaged(run)
         for run, events in batch.events.items():
+            if self.on_commit is not None:
+                self.on_commit(self.feed(run).state, batch.state(run), events)
             self.feed(run).publish(batch.state(run), events)
         effects = batch.effects()
         for run in {**effects, **batch.events}:

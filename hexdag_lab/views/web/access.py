@@ -10,6 +10,7 @@ without a key, so both are checked here first.
 
 from __future__ import annotations
 
+import base64
 import hmac
 import json
 import os
@@ -65,6 +66,16 @@ class Access(NamedTuple):
     def _token_behind(self, cookies: Mapping[str, str], user: str | None) -> str:
         given = [value.encode(errors="replace") for name, value in cookies.items() if name.startswith(COOKIE)]
         return next((token for token in self.tokens if _is_among(_cookie_for(token, user), given)), "")
+
+
+def basic_user(header: str, passwords: Mapping[str, str]) -> str | None:
+    """Return the user whose name and password an Authorization header has, as in RFC 7617; None if it has none."""
+    try:
+        name, _, password = base64.b64decode(header.removeprefix("Basic "), validate=True).decode().partition(":")
+    except ValueError:
+        return None
+    name = composed(name)
+    return name if name in passwords and _is_among(passwords[name], [password.encode()]) else None
 
 
 def _is_among(secret: str, given: list[bytes]) -> bool:

@@ -1,5 +1,5 @@
 """The JSON API of the dashboard's server, which the JupyterLab extension uses: runs, open proposals, and votes.
-Requests need a token in a header, so that pages of other sites cannot use it.
+Requests need a token in a header, so that pages of other sites cannot use it. A login is enough for a queue's health.
 
 The docstrings of the handlers are the table in docs/http.md. Errors are {"error", "fix"}: 400 invalid request, 401 no
 valid token, 409 refused by the lab, 413 too large, 429 too many, 503 store unavailable.
@@ -17,6 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from panel import config
 from tornado.http1connection import HTTP1Connection
 from tornado.web import RequestHandler, stream_request_body
 
@@ -31,6 +32,8 @@ from hexdag_lab.core.proposals.corrections import editable_arguments
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.lab import Lab, Queue
 from hexdag_lab.lab.proposal import BallotOptions, ProposalHandle, Voted
+from hexdag_lab.lab.queues.status import QueueStatus, parse_wait, queue_status
+from hexdag_lab.lab.run_index import GOING_ON
 from hexdag_lab.runtime.publish.case_so_far import case_so_far
 from hexdag_lab.runtime.publish.cases import Case
 from hexdag_lab.runtime.publish.item_cells import shown_text
@@ -43,6 +46,9 @@ from hexdag_lab.views.model.tool_calls import is_person, shown_to, step_data
 from hexdag_lab.views.session.expired import Renewals
 from hexdag_lab.views.session.user_session import check_readable
 
+from . import metrics
+from .access import Access, basic_user
+
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
 VIA = "token"
@@ -51,12 +57,16 @@ VIA = "token"
 CallCards = dict[str, tuple[RunState, dict[str, Any]]]
 
 
-def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
-    """The routes of the API; `tokens`: token -> agent id."""
+def routes(
+    lab: Lab, tokens: Mapping[str, str], access: Access | None = None, passwords: Mapping[str, str] | None = None
+) -> list[Any]:
+    """The routes of the API; `tokens`: token -> agent id. `access` and `passwords` are the dashboard's."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     handlers = {"/api/state": _State, "/api/vote": _Vote, "/api/answer": _Answer, "/api/test": _StartTest}
     handlers |= {"/api/cases": _Cases, "/api/add": _Add, "/api/retry": _Retry, "/api/rate": _Rate}
-    return [(path, handler, given) for path, handler in handlers.items()]
+    logins = {**given, "access": access or Access(tokens), "passwords": passwords or {}}
+    monitoring = [("/api/health", _Health, logins), ("/metrics", _Metrics, logins)]
+    return [*((path, handler, given) for path, handler in handlers.items()), *monitoring]
 
 
 @stream_request_body  # otherwise Tornado reads a body of any request into memory, or drops the connection
@@ -71,13 +81,11 @@ class _JsonHandler(RequestHandler):
         if isinstance(self.request.connection, HTTP1Connection):
             self.request.connection.set_max_body_size(sys.maxsize)
         self.body, self.refused = bytearray(), False
-        given = self.request.headers.get("Authorization", "").removeprefix("Bearer ").encode()
-        found = [agent for token, agent in self.tokens.items() if secrets.compare_digest(token.encode(), given)]
-        if not found:
+        if (agent := self.identify()) is None:
             fix = "send the header Authorization: Bearer TOKEN, with a token from `hexdag-lab serve`"
             self._refuse_unread(401, "the token is missing or not valid", fix)
             return
-        self.agent, route, size = found[0], self.request.path, self.request.headers.get("Content-Length", "")
+        self.agent, route, size = agent, self.request.path, self.request.headers.get("Content-Length", "")
         if wait := self.rates[self.agent, route].admit(time.monotonic()):  # by route: polling cannot block a vote
             self.set_header("Retry-After", wait)
             fix = f"wait {wait} s; /api/state?after=TAG waits for a change in one request"
@@ -85,6 +93,12 @@ class _JsonHandler(RequestHandler):
             self._refuse_unread(429, text, fix)
         elif size.isdecimal() and int(size) > MOST_BODY:
             self._too_large(f"{int(size):,}")
+
+    def identify(self) -> str | None:
+        """Return the agent that has sent the request; None if nothing proves one."""
+        given = self.request.headers.get("Authorization", "").removeprefix("Bearer ").encode()
+        found = [agent for token, agent in self.tokens.items() if secrets.compare_digest(token.encode(), given)]
+        return found[0] if found else None
 
     def data_received(self, chunk: bytes) -> None:
         if not self.refused:
@@ -291,9 +305,12 @@ class _QueueHandler(_JsonHandler):
             raise TypeError("queue must be the name of a queue")
         return asked
 
-    async def answer_with(self, work: Callable[[], dict[str, Any]], example: str) -> None:
+    def send(self, answer: Mapping[str, Any]) -> None:
+        self.tell(**answer)
+
+    async def answer_with(self, work: Callable[[], Mapping[str, Any]], example: str) -> None:
         try:
-            self.tell(**await asyncio.to_thread(work))
+            self.send(await asyncio.to_thread(work))
         except StoreUnavailable as error:
             self.refuse(503, str(error), "try again once the store answers")
         except HexdagError as error:
@@ -368,6 +385,62 @@ class _Rate(_QueueHandler):
         key = asked["key"]
         queue.rate(key, asked["rating"], asked.get("note", ""), asked.get("expect"), by=self.agent, via=VIA)
         return {"case": self.case_data(queue.cases[key])}
+
+
+class _MonitoringHandler(_QueueHandler):
+    """Only reads figures, so it also takes a login: a token changes with each start of the server."""
+
+    def initialize(self, access: Access, passwords: Mapping[str, str], **given: Any) -> None:  # type: ignore[override]
+        super().initialize(**given)
+        self.access = access
+        self.passwords = passwords
+
+    def identify(self) -> str | None:
+        if (agent := super().identify()) is not None:
+            return agent
+        user = basic_user(self.request.headers.get("Authorization", ""), self.passwords)
+        if user is None and self.settings.get("cookie_secret"):
+            user = (self.get_signed_cookie("user", max_age_days=config.oauth_expiry) or b"").decode()
+        identity = self.access.identity({}, user, {name: cookie.value for name, cookie in self.cookies.items()})
+        return None if identity is None else identity.agent
+
+    def statuses(self) -> dict[str, Any]:
+        """Return the status of the queue that the request names, or else of all that have not ended."""
+        limit = self.get_query_argument("max_wait", None)
+        max_wait = None if limit is None else parse_wait(limit, "max_wait")
+        rows = self.lab.runs()
+        names = [row.id for row in rows if row.cases is not None and row.status in GOING_ON]
+        led = {row.id for row in rows if row.led}
+        queues: list[QueueStatus] = []
+        for name in self.get_query_arguments("queue") or names:
+            queues.append(queue_status(self.open_queue(name).state, is_led=name in led, max_wait=max_wait))
+        return {"ok": all(status["ok"] for status in queues), "queues": queues}
+
+
+class _Health(_MonitoringHandler):
+    async def get(self) -> None:
+        """Report on `?queue=NAME` as `hexdag-lab health --json` does. `&max_wait=4h` limits waits. Without a name,
+        `queues` has the report of each queue that has not ended.
+
+        gives   `ok`, `problems`, `status`, `led`, `cases`, `longest_wait`, `polled_at`, `versions`"""
+        await self.answer_with(self.statuses, "/api/health?queue=desk&max_wait=4h")
+
+    def send(self, answer: Mapping[str, Any]) -> None:
+        is_of_one = len(self.get_query_arguments("queue")) == 1
+        super().send(answer["queues"][0] if is_of_one else answer)
+
+
+class _Metrics(_MonitoringHandler):
+    async def get(self) -> None:
+        """The same for Prometheus.
+
+        gives   [metrics](operations.md#watch) as text"""
+        await self.answer_with(self.statuses, "/metrics?max_wait=4h")
+
+    def send(self, answer: Mapping[str, Any]) -> None:
+        self.set_header("Content-Type", metrics.CONTENT_TYPE)
+        self.set_header("Cache-Control", "no-store")
+        self.write(metrics.metrics_text(answer["queues"]))
 
 
 def state_of(

@@ -235,10 +235,11 @@ def serve(
         ValueError: If `basic_auth` is not a valid login file, or OAuth lacks its key or secret.
     """
     options = checked_options(options)
+    access = Access(tokens, logins, bool(options.get("oauth_provider")))
     server = pn.serve(
         lambda: session(lab, tokens, logins), port=port, address=address, show=False, threaded=False, start=False,
         title=TITLE, verbose=False, websocket_origin=options.pop("websocket_origin", None),
-        extra_patterns=api.routes(lab, tokens), **options,
+        extra_patterns=api.routes(lab, tokens, access, options.get("basic_auth")), **options,
     )  # fmt: skip
     server.io_loop.add_callback(Context().run, _tidy)
     server.io_loop.add_callback(Context().run, _warm)

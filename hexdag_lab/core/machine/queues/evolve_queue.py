@@ -109,6 +109,8 @@ def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
     if e.state == "failed":
         case = case._replace(facts=after_failure(state, case))
     queue = outages.after_end(queue_of(state), case)
+    if e.state == "failed":
+        queue = queue._replace(failed_at=e.at)
     if e.state == "done" and case.unread_messages and not case.has_changed:
         case = case._replace(has_changed=True)
         queue = queue._replace(changed=queue.changed + 1, changed_at=e.at)
@@ -118,6 +120,7 @@ def _case_ended(state: RunState, e: ev.CaseEnded) -> RunState:
 
 
 def _case_retried(state: RunState, e: ev.CaseRetried) -> RunState:
+    state = state._replace(queue=queue_of(state)._replace(retried_at=e.at))
     case = queue_of(state).cases[e.key]
     results = FrozenDict({stage: case.results[stage] for stage in e.keeps})
     if case.state != "listening" and is_person(state, e.by):  # to move a listener is no help with that case

@@ -117,6 +117,7 @@ class QueueState(NamedTuple):
         watches: The changes whose cases are counted, the oldest first.
         outcomes: The verdicts on its changes, by version as text.
         holding: The keys of the failed cases that are in a group, and so hold it.
+        failed_at: When a case last failed. `retried_at` is when one was last retried.
         sums: Of the ended cases, by the version and by the day on which they first began: see `periods_of`.
     """
 
@@ -151,6 +152,8 @@ class QueueState(NamedTuple):
     holding: frozenset[str] = frozenset()
     returned: FrozenDict[tuple[tuple[int, str], ...]] = FrozenDict()
     sums: LayeredMap[CaseSums] = LayeredMap({})
+    failed_at: float = 0.0
+    retried_at: float = 0.0
 
     @property
     def total(self) -> int:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from typing import Literal, NamedTuple
+
 from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
@@ -15,10 +18,38 @@ from .table import graph_of, queue_of
 
 MAX_NAMED = 3  #: cases in a sentence
 MAX_MESSAGES = 20  #: that are named as not handled
+NO_LEADER = "no leader, so no case runs; start one with `hexdag-lab up`"
 FLAG_ADVICE = (
     "If each message is a case of its own, put the message's id into the key, "
     "and first add the handled ones under their new keys with done=True (--done in a terminal)."
 )
+
+
+class Blockage(NamedTuple):
+    """Why a queue gets or begins no cases. `subject` stays the same while it lasts.
+
+    `text` names only an error's type, since its message may have customers' data."""
+
+    kind: Literal["outage", "failing_polls", "stalled"]
+    subject: str
+    text: str
+
+
+def blockages(state: RunState) -> Iterator[Blockage]:
+    queue = queue_of(state)
+    if state.resting:
+        return
+    if (outage := queue.outage) is not None:
+        text = f"outage: {queue.failed_in_a_row} cases in a row have failed, the last with {outage.failure.kind}"
+        yield Blockage("outage", f"outage {outage.since}", text)
+    if (failure := queue.polls.failure) is not None:
+        polls = counted(queue.polls.failures, "failed poll")
+        text = f"cannot read {queue.terms.source}: {polls}, the last with {failure.kind}"
+        yield Blockage("failing_polls", "polls", text)
+    for version, failed in load_failures(state).items():
+        yield Blockage("stalled", f"load {version}", f"a worker cannot load v{version}: {failed.failure.kind}")
+    for name in failed_shared_nodes(state) if queue.fresh is not None else ():
+        yield Blockage("stalled", f"shared {name}", f"no case can begin, because {name} has failed")
 
 
 def troubles(state: RunState) -> list[str]:

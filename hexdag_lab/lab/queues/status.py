@@ -1,0 +1,132 @@
+"""For an operator: whether something is wrong with a queue now, and how each version has gone. It quotes no case."""
+
+from __future__ import annotations
+
+import re
+import time
+from typing import Literal, TypedDict, get_args
+
+from hexdag_lab.core.base.field_types import brief
+from hexdag_lab.core.base.wording import duration
+from hexdag_lab.core.machine.queues.groups import holding_cases
+from hexdag_lab.core.machine.queues.state import QueueState
+from hexdag_lab.core.machine.queues.sums import version_period
+from hexdag_lab.core.machine.queues.table import queue_of
+from hexdag_lab.core.machine.queues.troubles import NO_LEADER, blockages
+from hexdag_lab.core.machine.queues.watches import outcome_of
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.cases import CaseState
+
+SECONDS_IN = {"": 1, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
+WAITS_FOR = {"request": "for a decision", "case": "to begin"}
+
+ProblemKind = Literal["no_leader", "outage", "failing_polls", "stalled", "long_wait"]
+
+
+class Problem(TypedDict):
+    kind: ProblemKind
+    text: str
+
+
+class VersionHealth(TypedDict):
+    """A row of `Queue.health`, with the verdict on its change. Without cases, it has no mean and no medians."""
+
+    version: int
+    cases: int
+    failed: int
+    failed_tests: int
+    overruled: int
+    rated_bad: int
+    automatic: int
+    cost: float | None
+    is_estimate: bool
+    seconds: float | None
+    waited: float | None
+    outcome: str | None
+
+
+class QueueStatus(TypedDict):
+    """`longest_wait` has seconds, for a "request" and for a "case". `polled_at` is the end of the last good poll."""
+
+    queue: str
+    ok: bool
+    problems: list[Problem]
+    status: str
+    led: bool
+    version: int
+    cases: dict[str, int]
+    longest_wait: dict[str, float]
+    polled_at: float | None
+    versions: list[VersionHealth]
+
+
+def parse_wait(text: str, option: str) -> float:
+    """Return the seconds of "90", "30m" or "1.5h". `option` names the text's place, for the error."""
+    match = re.fullmatch(r"(\d+\.?\d*|\.\d+) ?([a-z]*)", text.strip())
+    if match is None or match[2] not in SECONDS_IN:
+        raise ValueError(f"{option} takes seconds, or a time such as 30m, 4h or 2d, not {brief(text)}")
+    return float(match[1]) * SECONDS_IN[match[2]]
+
+
+def queue_status(state: RunState, *, is_led: bool, max_wait: float | None = None) -> QueueStatus:
+    now = time.time()
+    queue = queue_of(state)
+    starts = {"request": _request_starts(state), "case": _backlog_starts(queue)}
+    waits = {kind: now - min([now, *times]) for kind, times in starts.items()}
+    problems = [Problem(kind=blockage.kind, text=blockage.text) for blockage in blockages(state)]
+    if not is_led and not state.resting:
+        problems.insert(0, Problem(kind="no_leader", text=NO_LEADER))
+    for kind, seconds in waits.items():
+        if max_wait is not None and seconds > max_wait:
+            text = f"a {kind} has waited {duration(seconds)} {WAITS_FOR[kind]}; the limit is {duration(max_wait)}"
+            problems.append(Problem(kind="long_wait", text=text))
+    return {
+        "queue": state.run,
+        "ok": not problems,
+        "problems": problems,
+        "status": str(state.status),
+        "led": is_led,
+        "version": state.version,
+        "cases": {name: queue.count(name) for name in get_args(CaseState)},
+        "longest_wait": waits,
+        "polled_at": queue.polls.read_at,
+        "versions": [_version_health(state, version.number) for version in state.versions],
+    }
+
+
+def _request_starts(state: RunState) -> list[float]:
+    """Return since when calls, questions and requests for money have waited. An open change holds up no case."""
+    votes = (proposal for proposal in state.open_proposals() if proposal.state is ProposalState.OPEN)
+    starts = [vote.at for vote in votes if vote.call is not None or vote.raises is not None]
+    return starts + [question.at for question in state.open_questions()]
+
+
+def _backlog_starts(queue: QueueState) -> list[float]:
+    """Return since when the first cases have waited to begin, also those behind a failed case of their group."""
+    starts = [queue.cases[queue.lines[case.group][1]].added_at for case in holding_cases(queue)]
+    for case in queue.fresh_cases():
+        if not case.retries:
+            return [*starts, case.added_at]
+        starts.append(queue.retried_at)  # it has not waited while it was failed
+    return starts
+
+
+def _version_health(state: RunState, version: int) -> VersionHealth:
+    sums = queue_of(state).sums_of(version_period(version))
+    has_cases = sums.cases_in("cases") > 0
+    outcome = outcome_of(state, version)
+    return {
+        "version": version,
+        "cases": sums.cases_in("cases"),
+        "failed": sums.cases_in("failed"),
+        "failed_tests": sums.cases_in("failed_tests"),
+        "overruled": sums.cases_in("overruled"),
+        "rated_bad": sums.cases_in("rated_bad"),
+        "automatic": sums.cases_in("automatic"),
+        "cost": sums.mean_cost if has_cases else None,
+        "is_estimate": sums.cases_in("estimated") > 0,
+        "seconds": sums.work.median() if has_cases else None,
+        "waited": sums.waits.median() if has_cases else None,
+        "outcome": None if outcome is None else outcome.verdict,
+    }
