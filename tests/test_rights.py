@@ -142,7 +142,7 @@ def score(fit: int) -> int:
 
 
 ON_A_QUEUE = ("add", "case", "cases", "test", "rate", "retry_listening")
-ON_A_QUEUE += ("/api/test", "/api/rate", "/api/cases", "/api/add", "/api/retry")
+ON_A_QUEUE += ("/api/test", "/api/rate", "/api/cases", "/api/add", "/api/retry", "health", "/api/health", "/metrics")
 IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
 IN_A_STUDY += ("extend-study", "extend_study", "stop-experiment", "stop_experiment", "discard", "discard_experiment")
 IN_A_STUDY += ("note", "write_note", "flag", "flag_experiment", "invite", "invite_agent")
@@ -330,6 +330,7 @@ IN_A_TERMINAL = {
     "trust": ["bot"],
     "audit": ["r"],
     "experiments": ["r"],
+    "health": ["r"],
     "improve": ["r score --may-change fit --no-sandbox --no-wait --pool inline"],
     "submit": ["r --param fit.depth=3 --no-wait --pool inline"],
     "stop-study": ["r --pool inline"],
@@ -397,7 +398,7 @@ def over_http(lab: hx.Lab, caller: str | None, name: str, arguments: Any) -> str
         client.close()
         server.stop()
         await server.close_all_connections()
-        return str(json.loads(answer.body).get("error", ""))
+        return "" if answer.code == 200 else str(json.loads(answer.body)["error"])
 
     return asyncio.run(request())
 

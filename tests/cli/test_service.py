@@ -24,7 +24,9 @@ def test_up_leads_alone_and_hands_over_to_a_standby_when_it_is_told_to_end(shell
     assert "the service has ended" in shell("down")
     assert "has ended" in up.stdout.read()
     assert up.wait(20) == 0
-    assert ": leads" in standby.stdout.readline()
+    takeover = standby.stdout.readline()
+    assert ": leads" in takeover
+    assert time.strptime(takeover[:10], "%Y-%m-%d")
     standby.send_signal(signal.SIGINT)
     assert "has ended" in standby.stdout.read()
     assert standby.wait(20) == 0

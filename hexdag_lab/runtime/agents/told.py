@@ -63,12 +63,12 @@ async def _keep_latest(store: Store, *, run: str, name: str, known: LastTold) ->
     """Return the later of the stored entry and the known one, and store the known one if it is that."""
     key = store_schema.told(run)
     while True:
-        found = await store.get(key)
-        entries = {} if found is None else json.loads(found.data)
+        value = await store.get(key)
+        entries = {} if value is None else json.loads(value.data)
         stored = LastTold(*entries.get(name, ()))
         if stored >= known:
             return stored
-        guards = {key: 0 if found is None else found.rev}  # other addresses write to the same key
+        guards = {key: 0 if value is None else value.rev}  # other addresses write to the same key
         written = await store.commit(guards, {key: json.dumps({**entries, name: known}).encode()})
         if not isinstance(written, CommitRefused):
             return known
