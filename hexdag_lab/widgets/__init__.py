@@ -11,6 +11,7 @@ from .board import StudyBoard
 from .conversation import Conversation
 from .deciding import Approvals, RunPanel
 from .files import CellWaves, History
+from .health import Health
 from .items import Items
 from .showing import Calls, NodeResult, VersionDiff, Waves
 
@@ -19,6 +20,7 @@ __all__ = [
     "Calls",
     "CellWaves",
     "Conversation",
+    "Health",
     "History",
     "Items",
     "NodeResult",

@@ -123,6 +123,7 @@ class QueueHead(TypedDict):
     today: str
     day_ends_at: float
     polled_at: float | None
+    worse: str  # "v4 is worse", or empty
     warnings: list[str]
 
 

@@ -13,6 +13,7 @@ from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ComparedCaseData, ConversationAsked, ConversationData, LanesData, TurnData
 from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
+from .health_data import HealthPage
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
@@ -46,6 +47,7 @@ class GoMessage(TypedDict):
     group: NotRequired[list[str]]
     tab: NotRequired[str]
     items: NotRequired[ItemQuery]
+    health: NotRequired[Literal["", "figures", "cases"]]  # how much is shown of a queue's health; empty for nothing
     calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
     conversation: NotRequired[ConversationAsked]  # that of a widget
     pane: NotRequired[str]
@@ -270,6 +272,13 @@ class DoRetryListening(_Do):
     proposal: str
 
 
+class DoProposeRevert(_Do):
+    """Propose to take back the change of a queue that is "worse"."""
+
+    act: Literal["propose_revert"]
+    proposal: str
+
+
 class DoRate(_Do):
     """Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is."""
 
@@ -425,6 +434,7 @@ DoMessage = (
     | DoRetry
     | DoCase
     | DoRetryListening
+    | DoProposeRevert
     | DoRate
     | DoRerun
     | DoStale
@@ -529,6 +539,7 @@ class ShownParts(TypedDict, total=False):
     item_table: ItemTablePage | None
     opened_item: OpenedItem | None
     items_csv: ItemsCsv | None
+    health: HealthPage | None
     trial: TrialData
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.explain.why import why_no_case_begins
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
 from hexdag_lab.core.machine.queues.troubles import FLAG_ADVICE, troubles
+from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.budget import DAY
@@ -39,6 +40,7 @@ def queue_head(state: RunState) -> QueueHead:
         "today": ", ".join(filter(None, today)),
         "day_ends_at": midnight + DAY,
         "polled_at": queue.polls.read_at,
+        "worse": f"v{state.version} is worse" if worse_now(state) else "",
         "warnings": [wording.clean(text, MAX_WARNING) for text in warnings if text],
     }
 

@@ -34,6 +34,7 @@ from hexdag_lab.views.model.calls import box_labels, money_line
 from hexdag_lab.views.model.case_table import saved_cases
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.graph import Stream
+from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.model.items import saved_items
 from hexdag_lab.views.model.messages import LabelsMessage
 from hexdag_lab.views.model.node_panel import failure_of, shown_as_data
@@ -102,6 +103,7 @@ def report(
         "failures": [{"node": name, **why} for name in failed if (why := failure_of(state, name))],
         "items": [] if view is None else _items(view.in_state(state)),
         "cases": None if view is None or state.queue is None else saved_cases(view.in_state(state).cases),
+        "health": None if state.queue is None else health_page(state),
         "versions": tables.versions(state, {} if view is None else VersionScores().of(view)),
         "steps": _steps(state, diffs),
         "code": _code(state, code),

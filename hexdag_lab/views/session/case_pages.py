@@ -11,11 +11,13 @@ from hexdag_lab.core.base.safe_text import safe_line
 from hexdag_lab.core.machine.explain.dry_runs import dry_run_note
 from hexdag_lab.core.machine.queues.state import QueueState
 from hexdag_lab.core.machine.queues.table import graph_of, queue_of
+from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.runtime.publish.cases import STATES, Case, CasePage
 from hexdag_lab.runtime.publish.item_cells import sorted_by
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.runtime.publish.shown_cases import shows_text
 from hexdag_lab.views.model.case_table import case_columns, case_csv_rows, case_row, opened_case, sort_value
+from hexdag_lab.views.model.health import FigureCases
 from hexdag_lab.views.model.item_data import ItemQuery, ItemsCsv, ItemTablePage, ItemTableRow
 from hexdag_lab.views.model.item_table import PAGE, csv_name
 from hexdag_lab.views.model.messages import ShownParts
@@ -82,7 +84,7 @@ class CasePages:
 
     def _page(self, view: RunView, query: ItemQuery, first: int) -> CasePage:
         wanted = self._selection.wanted
-        if not wanted.search and not wanted.sort:
+        if not (wanted.search or wanted.sort or self._selection.figure):
             return view.cases.page(only=wanted.only, start=first, size=PAGE)
         keys = self._selection.keys(view, query)
         return CasePage([view.cases[key] for key in keys[first : first + PAGE]], len(keys))
@@ -123,7 +125,9 @@ class CasePages:
 
 def _filters(view: RunView, chosen: str) -> dict[str, str]:
     counts = {"flagged": queue_of(view.state).changed, **view.cases.review_counts}
-    return {only: f"{label} {counts[only]:,}" for only, label in FILTERS.items() if counts[only] or only == chosen}
+    filters = {only: f"{label} {counts[only]:,}" for only, label in FILTERS.items() if counts[only] or only == chosen}
+    figure = FigureCases.parse(chosen)
+    return filters if figure is None else {chosen: figure.label, **filters}
 
 
 class _CaseQuery(NamedTuple):
@@ -134,7 +138,7 @@ class _CaseQuery(NamedTuple):
 
 def _case_query(query: ItemQuery) -> _CaseQuery:
     only = query.get("only", "")
-    if only not in (*STATES, *FILTERS):
+    if only not in (*STATES, *FILTERS) and FigureCases.parse(only) is None:
         only = ""
     return _CaseQuery(only, query.get("search", "").strip().casefold(), query.get("sort", ""))
 
@@ -144,6 +148,7 @@ class _CaseSelection:
 
     def __init__(self, wanted: _CaseQuery) -> None:
         self.wanted = wanted
+        self.figure = FigureCases.parse(wanted.only)
         self._seen: QueueState | None = None
         self._found: dict[int, Any] = {}  # what each is sorted by, by its number
 
@@ -152,9 +157,9 @@ class _CaseSelection:
         queue = queue_of(view.state)
         cases = view.cases
         sort = self.wanted.sort
-        for number in self._changed_numbers(queue):
+        for number in self._changed_numbers(view.state):
             self._found.pop(number, None)
-            if number < queue.total and self._matches(case := cases[queue.key_at(number)]):
+            if number < queue.total and self._matches(view.state, case := cases[queue.key_at(number)]):
                 self._found[number] = sort_value(case, sort) if sort else None
         self._seen = queue
         descending = query.get("descending", False)
@@ -164,12 +169,13 @@ class _CaseSelection:
         order = sorted_by(cells, range(len(numbers)), descending=descending)
         return [queue.key_at(numbers[place]) for place in order]
 
-    def _changed_numbers(self, queue: QueueState) -> Iterable[int]:
+    def _changed_numbers(self, state: RunState) -> Iterable[int]:
         """The numbers of the cases that may have entered or left the filter since the last look."""
+        queue = queue_of(state)
         seen = self._seen
         if seen is None or [column.test for column in seen.tests] != [column.test for column in queue.tests]:
             self._found.clear()
-            return range(queue.total)
+            return range(queue.total) if self.figure is None else self.figure.numbers(state)
         if seen.changed != queue.changed and self.wanted.only == "flagged":  # that may be an archived case
             return range(max(seen.total, queue.total))
         rows = (queue.case(key) for key, _, _ in (*queue.cases.diff(seen.cases), *queue.ratings.diff(seen.ratings)))
@@ -177,9 +183,10 @@ class _CaseSelection:
         numbers = {row.number for row in rows if row is not None}
         return sorted(numbers.union(range(fewer, more), _tested_since(seen, queue)))
 
-    def _matches(self, case: Case) -> bool:
+    def _matches(self, state: RunState, case: Case) -> bool:
         only, search, _ = self.wanted
-        return _is_chosen(case, only) and (not search or shows_text(case, search))
+        is_chosen = _is_chosen(case, only) if self.figure is None else self.figure.includes(state, case.key)
+        return is_chosen and (not search or shows_text(case, search))
 
 
 def _is_chosen(case: Case, only: str) -> bool:

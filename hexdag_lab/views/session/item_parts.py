@@ -1,4 +1,4 @@
-"""The server's side of the widgets that show items: those of a map, and those that a trial has changed."""
+"""The server's side of the widgets that show items: a map's, a trial's changed ones, and a queue's health."""
 
 from __future__ import annotations
 
@@ -46,6 +46,17 @@ class ItemsPart(ConversationPart):
         if node and node not in view.dag:
             return {**NO_TABLE, "notice": no_such_node(view.state, node)}
         return {**NO_TABLE, "notice": f"{node or 'This run'} has no items. Only a node with each= has."}
+
+
+class HealthPart(ConversationPart):
+    """The health of a queue, and the cases of the figure that the viewer has opened."""
+
+    actions = (*ItemsPart.actions, "propose_revert")
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        screen.health = self._asked.get("health") or "figures"
+        screen.items = checked_query(self._asked.get("items", screen.items))
+        return {**super()._parts(screen), **screen.health_parts(screen.run.view)}
 
 
 class TrialPart(RunPart):

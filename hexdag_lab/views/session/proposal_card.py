@@ -61,6 +61,7 @@ class ProposalPart(_DecidingPart):
         "extend_study",
         "leave_out",
         "answer_column",
+        "propose_revert",
     )
 
     def __init__(self, user: UserSession, run: Run, proposal: str, send: SendToPage, *, warning: str = "") -> None:

@@ -29,6 +29,7 @@ from hexdag_lab.views.model.decision import calls_decision, decided, decision, e
 from hexdag_lab.views.model.discussion import Thread
 from hexdag_lab.views.model.final_results import final_results
 from hexdag_lab.views.model.graph import Stream
+from hexdag_lab.views.model.health import health_page
 from hexdag_lab.views.model.item_data import ItemQuery
 from hexdag_lab.views.model.messages import LabelsMessage, ShownParts
 from hexdag_lab.views.model.node_panel import group_panel, node_panel
@@ -78,6 +79,7 @@ class RunScreen:
         self.pane, self.search = PANES[0], ""
         self.compared = (0, 0)
         self.items = ItemQuery(node="")
+        self.health = ""  # as in `GoMessage`
         self._item_pages = ItemPages()
         self._case_pages = CasePages()
         self._item_previews = ItemPreviews()
@@ -142,7 +144,7 @@ class RunScreen:
         head["versions"] = [{"number": v.number, "at": v.at} for v in self.run.feed.state.versions]  # later ones, too
         head["past"] = None if moment.live else state.at
         if not whole:
-            return {"run": head}
+            return {"run": head, **self.health_parts(view)}
         questions = asked(state, self._viewer) if moment.live else []
         decisions = self._decisions(moment, view)
         self._item_previews.add_to(decisions, lambda _: view, questions)
@@ -153,7 +155,8 @@ class RunScreen:
             "decisions": decisions, "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
-            "pane": self._pane(moment, view, found), **self._calls(moment, view), **self.item_parts(view),
+            "pane": self._pane(moment, view, found), **self._calls(moment, view),
+            **({} if self.health and state.queue is not None else self.item_parts(view)), **self.health_parts(view),
         }  # fmt: skip
 
     def wave_parts(self) -> ShownParts:
@@ -178,6 +181,15 @@ class RunScreen:
         parts = pages.parts(view, self.node, self.items)
         if self.past is not None and (opened := parts["opened_item"]):  # a conversation is always the present one
             return {**parts, "opened_item": {**opened, "has_steps": False}}
+        return parts
+
+    def health_parts(self, view: RunView) -> ShownParts:
+        """A queue's health while that is shown, and the cases of a figure while those are."""
+        if view.state.queue is None:
+            return {}
+        parts: ShownParts = {"health": health_page(view.state) if self.health else None}
+        if self.health == "cases":
+            parts.update(self._case_pages.parts(view, "", self.items))
         return parts
 
     def call_parts(self) -> ShownParts:

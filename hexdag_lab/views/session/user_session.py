@@ -360,6 +360,13 @@ def _retry_listening(user: UserSession, m: messages.DoRetryListening) -> str:
     return user.act("retry cases", lambda by: run.retry(by=by, items=listening_on_older_versions(run.state)))
 
 
+def _propose_revert(user: UserSession, m: messages.DoProposeRevert) -> str:
+    change = user.lab.proposal(str(m["proposal"]))
+    made = []
+    refusal = user.act("propose a revert", lambda by: made.append(change.propose_revert(by=by)))
+    return refusal or Success(f"Proposed as {made[0].id}. Its card is with the other decisions.")
+
+
 def _rate(user: UserSession, run: Run, m: messages.DoRate) -> str:
     if user.identity is None:
         return NOT_SIGNED_IN.format("rate a case")
@@ -518,6 +525,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "request_review": _request_review, "write_note": _write_note, "flag_experiment": _flag_experiment,
     "unflag_experiment": _unflag_experiment, "invite_agent": _invite_agent, "leave_out": _leave_out,
     "answer_column": _answer_column, "rewind": _rewind, "retry_listening": _retry_listening,
+    "propose_revert": _propose_revert,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -73,7 +73,7 @@ class Scope(NamedTuple):
 
 DECIDING = Scope(
     pages=("Decide", "Review"),
-    actions=("vote", "vote_all", "try", "answer", "edit", "again", "request_review", "extend_study"),
+    actions=("vote", "vote_all", "try", "answer", "edit", "again", "request_review", "extend_study", "propose_revert"),
 )
 
 
@@ -258,7 +258,7 @@ class Workbench:
         proposal, study = message.get("proposal", self._place.proposal), message.get("study", self._place.study)
         self._place = self._place._replace(proposal=str(proposal), study=str(study))
         if self._run is not None:
-            for key in ("node", "group", "tab", "items", "pane", "search", "past", "compared"):
+            for key in ("node", "group", "tab", "items", "health", "pane", "search", "past", "compared"):
                 if key in message:
                     setattr(self._run, key, _checked(key, message[key]))
             if "calls" in message:
@@ -436,6 +436,8 @@ class Workbench:
             self._show(compare={"none": True})  # there is no run yet
         elif page == "Agents" and self._run is None:
             self._show(agents={"none": True})
+        elif page == "Compare" and state is not None and state.queue is not None:
+            self._show(compare={"is_queue": True})  # its versions have handled other cases, so the page has its health
         elif page == "Compare" and self._run is not None:
             self._show(compare=self._pages.compare(self._run.run, *self._sides))
         elif page == "Drafts":

@@ -4,6 +4,7 @@ import CONVERSATION from "./conversation/conversation.css";
 import LANES from "./conversation/lanes.css";
 import DISCUSSION from "./discussion/discussion.css";
 import FILE from "./file/file.css";
+import HEALTH from "./health/health.css";
 import ITEM_TABLE from "./items/items.css";
 import ITEMS from "./node/items.css";
 import PAGES from "./pages/pages.css";
@@ -30,4 +31,5 @@ export const STYLES = [
   LANES,
   ITEMS,
   ITEM_TABLE,
+  HEALTH,
 ].join("\n");

@@ -1,6 +1,6 @@
 // What views/render/report.py puts into a report.
 
-import type { DeltaMessage, GraphMessage, LabelsMessage, ListedRun, TableData } from "../messages";
+import type { DeltaMessage, GraphMessage, HealthPage, LabelsMessage, ListedRun, TableData } from "../messages";
 import type { ItemPage, SavedCasePage } from "../node/data.d.ts";
 import type { VersionPair } from "../pages/versions.js";
 
@@ -45,6 +45,7 @@ export interface ReportData {
   failures: { node: string; error: string; trace: string }[];
   items: ItemPage[];
   cases: SavedCasePage | null;
+  health: HealthPage | null;
   versions: TableData;
   steps: { number: number; pair: VersionPair | null; diff: Shared }[];
   code: string;

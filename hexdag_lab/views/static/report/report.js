@@ -3,6 +3,7 @@
 import { html, render as paint } from "htm/preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
+import { Health } from "../health/health.tsx";
 import { Status } from "../pages/runs.js";
 import { Sheet } from "../table/sheet.tsx";
 import { SideBySide } from "../pages/versions.js";
@@ -121,6 +122,7 @@ function Run({ history }) {
       ${head.spent && html`<span>${head.spent}</span>`} ${head.dry_run && html`<p class="dry-run">${head.dry_run}</p>`}
     </header>
     <${Slider} frame=${frame} number=${number} last=${last} show=${show} />
+    ${data.health && number === last && [html`<h2>Health</h2>`, html`<${Health} of=${data.health} />`]}
     <div class="columns">
       <section>
         <${Graph} frames=${frames} isLast=${number === last} select=${select} />

@@ -20,6 +20,18 @@ function RetryListening({ card, acts }: { card: CardData; acts: CardActs }) {
   );
 }
 
+export function ProposeRevert({ proposal, acts }: { proposal: string; acts: CardActs }) {
+  const { said, failed, busy, send } = useAction(acts);
+  return (
+    <>
+      <button type="button" disabled={busy} onClick={() => void send({ act: "propose_revert", proposal })}>
+        Propose the revert
+      </button>
+      <Said text={said} failed={failed} />
+    </>
+  );
+}
+
 export const Alerts = ({ card, acts }: Props) => (
   <>
     {card.alerts.map(({ kind, tone, headline, details }) => (
@@ -31,6 +43,7 @@ export const Alerts = ({ card, acts }: Props) => (
             <p key={detail}>{detail}</p>
           ))}
           {kind === "listening" && acts && <RetryListening card={card} acts={acts} />}
+          {kind === "worse" && acts && card.can_revert && <ProposeRevert proposal={card.id} acts={acts} />}
         </div>
       </section>
     ))}

@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
+import { LiveHealth } from "../health/health.tsx";
 import { Trial } from "../items/changed.tsx";
 import { Items as ItemTable } from "../items/items.tsx";
 import { Compare } from "../pages/compare.js";
@@ -90,6 +91,15 @@ function Items({ bench, parts }) {
 }
 
 /** @param {Props} props */
+function Health({ bench, parts }) {
+  const acts = parts.me?.name ? bench.acts.bind(bench) : undefined;
+  return html`<section>
+    <h3>Health of ${parts.health?.run}</h3>
+    <${LiveHealth} parts=${parts} go=${bench.go.bind(bench)} acts=${acts} />
+  </section>`;
+}
+
+/** @param {Props} props */
 function VersionDiff({ bench, parts }) {
   if (!parts.compare) return null;
   return html`<${Compare} data=${parts.compare} run=${parts.run} nav=${{ runs: [] }} go=${bench.go.bind(bench)} />`;
@@ -148,6 +158,7 @@ export const VIEWS = {
   Rewind: OneConversation,
   Items,
   CellItems,
+  Health,
   Trial,
   VersionDiff,
   StudyBoard,

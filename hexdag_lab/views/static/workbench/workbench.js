@@ -7,6 +7,7 @@ import { Discussion, GoalAndTroubles } from "../discussion/discussion.tsx";
 import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
+import { LiveHealth } from "../health/health.tsx";
 import { Items } from "../items/items.tsx";
 import { RunCalls } from "../node/calls.tsx";
 import { WithConversations } from "../conversation/provider.tsx";
@@ -116,7 +117,7 @@ export function Graph({ bench, node, groups = true, unlabelled = false, outlined
   return html`<div class="graph" ref=${at} />`;
 }
 
-export function Header({ run, nav, me, bench }) {
+export function Header({ run, nav, me, bench, tab, pick }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
   const polledAt = !run.past && run.queue?.polled_at;
@@ -132,12 +133,14 @@ export function Header({ run, nav, me, bench }) {
     <${Subject} run=${run.run} nav=${nav} go=${(change) => bench.go(change)} />
     <span class="dim">${run.queue && "queue · "}v${run.version}</span>
     <${Chip} tone=${run.word.endsWith(" for you") ? "needs" : run.status.toLowerCase()} text=${run.past ? "Earlier" : run.word} />
+    ${run.queue?.worse && html`<${Chip} tone="failed" text=${run.queue.worse} onClick=${pick && (() => pick("Health"))} />`}
     ${run.chips.map((chip) => html`<${Chip} key=${chip.text} tone=${chip.tone} text=${chip.text} title="Find them" onClick=${() => bench.find(chip.search)} />`)}
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
     <span class="acts">${may && run.may_steer && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
       <${Twice} label=${run.queue ? "End the queue" : "Cancel"} again=${run.queue ? "End the queue and all its open cases?" : "Cancel the run?"} act=${() => steer("cancel")} />`}
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
+    ${run.queue && pick && html`<${Tabs} names=${[["Cases"], ["Health"]]} open=${tab} pick=${pick} label="Views of the queue" />`}
     ${said && html`<span role="status" class="bad">${said}</span>`}
     ${run.dry_run && html`<p class="dry-run">${run.dry_run}</p>`}
     ${run.queue?.warnings.map((text) => html`<p key=${text} class="warn queue-warning">${text}</p>`)}
@@ -164,6 +167,8 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const selected = node?.node ?? (group ? bench.groupName : "");
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
   const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map || run.queue));
+  const [tab, setTab] = useState("Cases"), hasHealth = Boolean(run.queue) && tab === "Health" && !selected;
+  const pickTab = (name) => { setTab(name); if (selected) bench.go({ node: "", group: [] }); };
   const hasResult = !isWide && parts.final_results?.length > 0;
   const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
   const hasInbox = !isDiscussed && needsWholeWidth(parts, decisions.filter(isOpen), outline.isSmall && !selected);
@@ -172,12 +177,13 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
   const names = [["decisions", waiting === 0 ? (isDiscussed ? "Discussion" : "Decisions") : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
   const open = names.some(([name]) => name === side) ? side : "decisions";
-  return html`<${Frame} class=${looks.filter(Boolean).join(" ")} ref=${frame} style=${{ "--graph-height": `${outline.height}px` }}><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
-    ${offersStrip && html`<div class="strip-bar">${hasStrip && html`<${Strip} outline=${outline} selected=${selected} select=${(name) => go({ node: name, group: [] })} />`}
+  return html`<${Frame} class=${looks.filter(Boolean).join(" ")} ref=${frame} style=${{ "--graph-height": `${outline.height}px` }}><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} tab=${hasHealth ? "Health" : "Cases"} pick=${pickTab} />
+    ${offersStrip && !hasHealth && html`<div class="strip-bar">${hasStrip && html`<${Strip} outline=${outline} selected=${selected} select=${(name) => go({ node: name, group: [] })} />`}
       <button type="button" class="link" onClick=${() => setWantsGraph(hasStrip)}>${hasStrip ? "Show the graph" : "Hide the graph"}</button></div>`}
-    <section class="picture" aria-label="Graph" hidden=${hasStrip}><${Graph} bench=${bench} node=${node?.node ?? ""} outlined=${setOutline} /></section>
+    <section class="picture" aria-label="Graph" hidden=${hasStrip || hasHealth}><${Graph} bench=${bench} node=${node?.node ?? ""} outlined=${setOutline} /></section>
     ${hasResult && html`<${FinalResults} all=${parts.final_results} go=${go} />`}
-    ${run.queue && !selected && html`<section class="cases" aria-label="Cases"><${Items} parts=${parts} go=${go} acts=${may ? acts : undefined} /></section>`}
+    ${hasHealth && html`<section class="cases of-health" aria-label="Health"><${LiveHealth} key=${run.run} parts=${parts} go=${go} acts=${may ? acts : undefined} /></section>`}
+    ${run.queue && !selected && !hasHealth && html`<section class="cases" aria-label="Cases"><${Items} parts=${parts} go=${go} acts=${may ? acts : undefined} /></section>`}
     <aside class=${open === "decisions" && (waiting > 0 || (isDiscussed && !run.nodes)) ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
@@ -237,7 +243,7 @@ function Pages({ bench, View }) {
     Review: () => (data.card && data.card.id !== place.proposal ? loading : html`<${Review} data=${data} acts=${acts} go=${go} pages=${me.pages} />`),
     Studies: () => html`<${Studies} data=${data} channel=${bench} go=${go} />`,
     Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
-    Compare: () => html`<${Compare} data=${data} run=${parts.run} nav=${place.file ? { runs: nav.runs_of_file } : nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
+    Compare: () => data.is_queue ? html`<main class="page"><h2>Health of ${place.run}</h2><${LiveHealth} key=${place.run} parts=${parts} go=${go} acts=${me.name ? acts : undefined} /></main>` : html`<${Compare} data=${data} run=${parts.run} nav=${place.file ? { runs: nav.runs_of_file } : nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
     Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${me.name ? acts : undefined} />`,
   };
   return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${(place.page === "Review" ? "Decide" : place.page) === page ? "page" : undefined}
