@@ -23,6 +23,7 @@ from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
 from docs import scene_cells
+from docs.health_scene import two_weeks
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import Script, ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
@@ -123,7 +124,7 @@ def main() -> None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
     scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research, "approval": shoot_approval}
-    scenes |= {"planner": shoot_planner, "queue": shoot_queue, "lanes": shoot_lanes}
+    scenes |= {"planner": shoot_planner, "queue": shoot_queue, "lanes": shoot_lanes, "health": shoot_health}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -376,6 +377,15 @@ def shoot_lanes(browser: Browser) -> None:
         page = open_page(browser, f"{serving.address}?token=t&page=Decide", width=1000)
         page.get_by_role("button", name="Conversation").click()
         page.get_by_role("figure").screenshot(path=IMAGES / "lanes.png")
+
+
+def shoot_health(browser: Browser) -> None:
+    """A desk whose newest change is worse."""
+    with two_weeks() as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        page = open_page(browser, f"{serving.address}?token=t&page=Run", height=600)
+        press(page, "v4 is worse")
+        page.get_by_role("table", name="By version").wait_for()
+        shoot(page, "health")
 
 
 def fit_window_to_cell(page: Page, content: str = ".study-cell") -> None:

@@ -323,3 +323,15 @@ def test_the_widgets_of_a_file_say_what_they_need(widgets: Any, run: hx.Run, lab
         widgets.CellWaves(run)
     with pytest.raises(FileNotFoundError, match="no history"):
         widgets.History(tmp_path / "typo.ipynb", lab=lab)
+
+
+def test_health_shows_a_queue_and_refuses_another_run(widgets: Any, lab: hx.Lab, run: hx.Run, show: Any) -> None:
+    desk = lab.queue("desk", hx.Dag.of(hx.NodeSpec("double", lambda ticket: 2 * ticket, each="tickets")))
+    page = show(widgets.Health(desk))
+    desk.add({"T1": 1})
+    until(lambda: "health" in page.parts and page.parts["health"]["versions"][0]["counts"].get("cases") == 1)
+    assert "item_table" not in page.parts
+    page.say(t="go", health="cases", items={"node": "", "only": "automatic:v1"})
+    until(lambda: [row["key"] for row in page.parts.get("item_table", {}).get("rows", ())] == ["T1"])
+    with pytest.raises(TypeError, match="Health shows a Queue, not Run"):
+        widgets.Health(run)

@@ -34,6 +34,7 @@ from hexdag_lab.core.machine.explain.standing import revision_notes as revision_
 from hexdag_lab.core.machine.explain.standing import standing as standing
 from hexdag_lab.core.machine.explain.title import change_in_words
 from hexdag_lab.core.machine.model_calls.expected import calls_text, expected_calls, money_left
+from hexdag_lab.core.machine.queues.watches import worse_now
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from hexdag_lab.core.votes.ballot import Ballot, Choice
@@ -78,6 +79,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "kind": proposal.kind,
         "state": proposal.state.value,
         "alerts": outline.alerts,
+        "can_revert": proposal.version == state.version and worse_now(state) is not None and not state.finished,
         "reason": wording.clean(outline.reason, LONGEST_REASON),
         "deadline": deadline,
         "settles": settles,

@@ -294,6 +294,7 @@ class Card(DiffData):
 
     Attributes:
         alerts: What a voter must not miss; a card begins with these.
+        can_revert: Whether it has made the newest version of a queue, and is "worse".
         settles: What happens at the deadline: "refused automatically", "approved automatically", or empty.
         changes: One line for each node, and each edge between nodes that stay. It begins with +, - or ~.
         outlook: How it changes the end and the cost of the run, which work is lost, and what an approval covers.
@@ -307,6 +308,7 @@ class Card(DiffData):
     kind: str
     state: str
     alerts: Sequence[Alert]
+    can_revert: bool
     reason: str
     deadline: float | None
     settles: str

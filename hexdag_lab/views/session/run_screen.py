@@ -144,7 +144,7 @@ class RunScreen:
         head["versions"] = [{"number": v.number, "at": v.at} for v in self.run.feed.state.versions]  # later ones, too
         head["past"] = None if moment.live else state.at
         if not whole:
-            return {"run": head, **self.health_parts(view)}
+            return {"run": head, **self.health_parts(self.run.view)}  # other pages have no slider to go back
         questions = asked(state, self._viewer) if moment.live else []
         decisions = self._decisions(moment, view)
         self._item_previews.add_to(decisions, lambda _: view, questions)

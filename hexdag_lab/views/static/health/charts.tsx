@@ -8,7 +8,7 @@ import { dayName, type Measure, MEASURES, type Open } from "./figures.ts";
 const TOP = 30; // pixels, like the others
 const BOTTOM = 112;
 const HEIGHT = 130;
-const LETTER = 6.5;
+const LETTER = 7;
 const MAX_BAR = 22;
 
 type Props = { days: HealthDay[]; open: Open | undefined };
@@ -66,7 +66,9 @@ function DayChart({ of: { title, figure, value, spell, none }, days, open, point
         {highest > 0 && <line class="axis is-top" x2={width} y1={TOP - 0.5} y2={TOP - 0.5} />}
         <VersionMarks days={days} step={step} />
         {highest > 0 ? (
-          <text y={TOP - 4}>{spell(highest)}</text>
+          <text class="scale-top" y={TOP - 4}>
+            {spell(highest)}
+          </text>
         ) : (
           <text x={width / 2} y={(TOP + BOTTOM) / 2} text-anchor="middle">
             {none}

@@ -1,6 +1,7 @@
 // A queue's health: the verdict on its newest change, charts by day, and a table by version. The server's side is
 // views/model/health.py.
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ItemParts, Items } from "../items/items.tsx";
 import type { HealthDay, HealthPage, HealthRow, HealthVersion, ShownParts, WorseBanner } from "../messages.d.ts";
@@ -14,6 +15,7 @@ import { DayCharts } from "./charts.tsx";
 import { dayName, dollars, type Open, percent, shareOf, time } from "./figures.ts";
 
 const FIRST_VERSIONS = 8;
+const TROUBLES = ["wrong", "failed", "failed_tests", "overruled", "rated_bad"];
 const VERDICTS: Record<string, [sign: string, tone: string]> = {
   worse: ["✕", "bad"],
   held: ["✓", "ok"],
@@ -68,7 +70,11 @@ export function Health({ of, open, acts }: { of: HealthPage; open?: Open; acts?:
   return (
     <div class="health">
       {of.worse && <Worse of={of.worse} open={open} acts={acts} />}
-      {days.length ? <DayCharts days={of.days} open={open} /> : <Empty>No case has ended in these days.</Empty>}
+      {days.length ? (
+        <DayCharts days={of.days} open={open} />
+      ) : (
+        <Empty>No case has ended lately, so there are no charts.</Empty>
+      )}
       <Table<HealthVersion> label="By version" columns={[...VERSION_COLUMNS, ...figures]} rows={versions} />
       {versions.length < of.versions.length && (
         <Link act={() => setShowsAll(true)}>Show {count(of.versions.length - versions.length)} older versions</Link>
@@ -122,17 +128,22 @@ const VERSION_COLUMNS: Column<HealthVersion>[] = [
 ];
 
 function figureColumns(open: Open | undefined): Column<HealthRow>[] {
-  const column = (head: string, figure: string, text = (row: HealthRow) => count(row.counts[figure] ?? 0)) => ({
+  type Content = (row: HealthRow) => ComponentChildren;
+  const column = (head: string, figure: string, content: Content = (row) => count(row.counts[figure] ?? 0)) => ({
     head,
-    kind: "number",
+    kind: TROUBLES.includes(figure) ? "number" : "number is-plain",
     cell(row: HealthRow) {
-      if (!row.counts[figure]) return <span class="dim">{row.counts.cases && figure !== "waited" ? text(row) : "–"}</span>;
-      return <Link act={open && (() => open(`${figure}:${row.period}`))}>{text(row)}</Link>;
+      if (row.counts[figure]) return <Link act={open && (() => open(`${figure}:${row.period}`))}>{content(row)}</Link>;
+      return <span class="dim">{row.counts.cases && figure !== "waited" ? content(row) : "–"}</span>;
     },
   });
+  const wrong = (row: HealthRow) => [
+    <i class="share-bar" style={{ "--share": shareOf(row, "wrong") }} />,
+    percent(shareOf(row, "wrong")),
+  ];
   return [
     column("cases", "cases"),
-    column("went wrong", "wrong", (row) => percent(shareOf(row, "wrong"))),
+    column("went wrong", "wrong", wrong),
     column("failed", "failed"),
     column("fail a test", "failed_tests"),
     column("overruled", "overruled"),
