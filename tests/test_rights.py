@@ -141,7 +141,7 @@ def score(fit: int) -> int:
     return fit
 
 
-ON_A_QUEUE = ("add", "case", "cases", "test", "rate", "retry_listening")
+ON_A_QUEUE = ("add", "case", "cases", "test", "rate", "retry_listening", "propose_revert")
 ON_A_QUEUE += ("/api/test", "/api/rate", "/api/cases", "/api/add", "/api/retry", "health", "/api/health", "/metrics")
 IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
 IN_A_STUDY += ("extend-study", "extend_study", "stop-experiment", "stop_experiment", "discard", "discard_experiment")
@@ -218,6 +218,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
 def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
     if verb in ("retry_listening", "/api/retry"):
         return listening_queue(lab)
+    if verb == "propose_revert":
+        return worse_queue(lab)
     run = lab.queue("r", hx.Dag.of(hx.NodeSpec("copy", lambda ticket, times=1: ticket * times, each="tickets")))
     if verb in ("test", "/api/test"):
         run.add({"T1": "done"})
@@ -228,6 +230,19 @@ def busy_queue(lab: hx.Lab, verb: str) -> hx.Queue:
     run.wait(30)
     run.pause()
     run.add({"T1": "waits"})
+    return run
+
+
+def worse_queue(lab: hx.Lab) -> hx.Queue:
+    """All cases have failed since r/p1."""
+    run = lab.queue("r", hx.Dag.of(hx.NodeSpec("share", lambda ticket, parts=1: ticket / parts, each="tickets")))
+    run.add({f"A{number}": 1 for number in range(5)})
+    run.wait(30)
+    change = run.set_params("share", {"parts": 0}, by="bot")
+    change.vote("dana", "approve")
+    change.wait(30)
+    run.add({f"B{number}": 1 for number in range(5)})
+    until(lambda: run.cases.counts.get("failed") == 5 and change.outcome.verdict == "worse")
     return run
 
 
@@ -280,6 +295,7 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "answer": [ANSWER],
     "rate": [{"key": "T0", "value": "good"}],
     "case": [{"verb": "cancel", "key": "T1"}],
+    "propose_revert": [{"proposal": "r/p1"}],
     "retry_listening": [{"proposal": "r/p1"}],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
     "stop_study": [{"study": "r~s1"}],

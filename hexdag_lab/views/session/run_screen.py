@@ -5,7 +5,6 @@ from __future__ import annotations
 import bisect
 import time
 from collections.abc import Callable, Mapping
-from operator import is_
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError
@@ -14,6 +13,7 @@ from hexdag_lab.core.evidence.text import verdict_line
 from hexdag_lab.core.machine.explain.outdated import outdated
 from hexdag_lab.core.machine.explain.story import story
 from hexdag_lab.core.machine.queues.table import is_stage
+from hexdag_lab.core.machine.queues.watches import outcome_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.proposals.proposal import Proposal, ProposalState
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
@@ -257,9 +257,11 @@ class RunScreen:
         return decision(state, add_row_texts(self.run, group[0]), now, self._viewer, with_texts=True)
 
     def _decided_card(self, state: RunState, proposal: Proposal, now: float) -> dict[str, Any]:
-        """Return the card of a decided proposal, cached until the proposal, its trial or its test changes."""
-        about = proposal, state.trials.get(proposal.id), state.case_tests.of(proposal.id)
-        if (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
+        """Return the card of a decided proposal, cached until it, its trial, its test or its outcome changes."""
+        about: tuple[object, ...] = proposal, state.trials.get(proposal.id), state.case_tests.of(proposal.id)
+        if outcome := outcome_of(state, proposal.version):  # only the newest version offers its revert
+            about += outcome, state.version, state.finished
+        if (made := self._decided.get(proposal.id)) is not None and made[0] == about:
             return made[1]
         card = decision(state, proposal, now, self._viewer)
         self._decided[proposal.id] = about, card
