@@ -38,7 +38,7 @@ def test_a_worse_change_is_read_traced_to_its_cases_and_reverted(lab, worse, pag
         phone = pages.open(f"{serving.address}?token=t&page=Run", color_scheme="dark", **PHONE)
         tab(phone, "Compare")
         phone.get_by_role("button", name="Propose the revert").click()
-        expect(phone.locator(".worse .said")).to_contain_text("Proposed as")
+        expect(phone.locator(".worse .said")).to_contain_text("Proposed.")
         assert phone.locator(".health").evaluate("box => box.scrollWidth <= box.clientWidth")
         assert len(worse.inbox()) == 1
         assert pages.errors == []

@@ -88,9 +88,8 @@ def test_the_button_proposes_one_revert_however_often_it_is_pressed(worse, open_
     change = screen.parts["health"]["worse"]["proposal"]
     assert screen.cards()[change]["can_revert"]
     assert "not signed in" in open_health(None, page="Run").act("propose_revert", proposal=change)
-    answers = {screen.act("propose_revert", proposal=change) for _ in range(2)}
+    assert [screen.act("propose_revert", proposal=change) for _ in range(2)] == ["", ""]
     (revert,) = worse.inbox()
-    assert [revert.id in answer for answer in answers] == [True]
     revert.vote(ME, "approve")
     until(lambda: screen.parts["health"]["worse"] is None and not screen.cards()[change]["can_revert"])
     assert screen.parts["run"]["queue"]["worse"] == ""

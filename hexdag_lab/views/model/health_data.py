@@ -29,7 +29,7 @@ class HealthDay(HealthRow):
 
 
 class WorseBanner(TypedDict):
-    """The verdict on the newest version. The second part of `headline` counts the cases that the filter `only` finds."""
+    """The verdict on the newest version. The second part of `headline` counts the cases of the filter `only`."""
 
     proposal: str
     headline: tuple[str, str, str]

@@ -362,9 +362,7 @@ def _retry_listening(user: UserSession, m: messages.DoRetryListening) -> str:
 
 def _propose_revert(user: UserSession, m: messages.DoProposeRevert) -> str:
     change = user.lab.proposal(str(m["proposal"]))
-    made = []
-    refusal = user.act("propose a revert", lambda by: made.append(change.propose_revert(by=by)))
-    return refusal or Success(f"Proposed as {made[0].id}. Its card is with the other decisions.")
+    return user.act("propose a revert", change.propose_revert)
 
 
 def _rate(user: UserSession, run: Run, m: messages.DoRate) -> str:

@@ -1,8 +1,10 @@
 // The figures of a queue's health, in words.
 
-import type { HealthRow } from "../messages.d.ts";
+import type { HealthDay } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
 import { duration } from "../workbench/format.js";
+
+export type HealthRow = Omit<HealthDay, "versions" | "is_worse">;
 
 /** Shows the cases behind a figure, such as "failed:v4". */
 export type Open = (only: string) => void;

@@ -4,7 +4,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ItemParts, Items } from "../items/items.tsx";
-import type { HealthDay, HealthPage, HealthRow, HealthVersion, ShownParts, WorseBanner } from "../messages.d.ts";
+import type { HealthDay, HealthPage, HealthVersion, ShownParts, WorseBanner } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ProposeRevert } from "../review/alerts.tsx";
@@ -12,7 +12,7 @@ import { Link } from "../review/controls.tsx";
 import { type Column, Table } from "../table/table.tsx";
 import { Empty } from "../workbench/parts.js";
 import { DayCharts } from "./charts.tsx";
-import { dayName, dollars, type Open, percent, shareOf, time } from "./figures.ts";
+import { dayName, dollars, type HealthRow, type Open, percent, shareOf, time } from "./figures.ts";
 
 const FIRST_VERSIONS = 8;
 const TROUBLES = ["wrong", "failed", "failed_tests", "overruled", "rated_bad"];

@@ -22,9 +22,10 @@ function RetryListening({ card, acts }: { card: CardData; acts: CardActs }) {
 
 export function ProposeRevert({ proposal, acts }: { proposal: string; acts: CardActs }) {
   const { said, failed, busy, send } = useAction(acts);
+  const propose = () => void send({ act: "propose_revert", proposal }, "Proposed. Its card is with the decisions.");
   return (
     <>
-      <button type="button" disabled={busy} onClick={() => void send({ act: "propose_revert", proposal })}>
+      <button type="button" disabled={busy} onClick={propose}>
         Propose the revert
       </button>
       <Said text={said} failed={failed} />
