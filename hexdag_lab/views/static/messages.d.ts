@@ -27,6 +27,7 @@ export type ToServer =
   | DoRetry
   | DoCase
   | DoRetryListening
+  | DoProposeRevert
   | DoRate
   | DoRerun
   | DoStale
@@ -79,6 +80,7 @@ export interface GoMessage {
   group?: string[];
   tab?: string;
   items?: ItemQuery;
+  health?: "" | "figures" | "cases";
   /**
    * @minItems 4
    * @maxItems 4
@@ -386,6 +388,15 @@ export interface DoRetryListening {
   proposal: string;
 }
 /**
+ * Propose to take back the change of a queue that is "worse".
+ */
+export interface DoProposeRevert {
+  t: "do";
+  n: number;
+  act: "propose_revert";
+  proposal: string;
+}
+/**
  * Rate a case. `texts` correct the fields of `part`, and null strikes it out. What is left out stays as it is.
  */
 export interface DoRate {
@@ -666,6 +677,7 @@ export interface ShownParts {
   item_table?: ItemTablePage | null;
   opened_item?: OpenedItem | null;
   items_csv?: ItemsCsv | null;
+  health?: HealthPage | null;
   trial?: TrialData;
   calls?: CallPages;
   call_texts?: {
@@ -957,6 +969,59 @@ export interface ItemsCsv {
   name: string;
   text: string;
   remark: string;
+}
+/**
+ * The latest days, the oldest first; and the latest versions, the newest first. `older` counts the other ones.
+ */
+export interface HealthPage {
+  run: string;
+  worse: WorseBanner | null;
+  days: HealthDay[];
+  versions: HealthVersion[];
+  older: number;
+}
+/**
+ * The verdict on the newest version. The second part of `headline` counts the cases of the filter `only`.
+ */
+export interface WorseBanner {
+  proposal: string;
+  /**
+   * @minItems 3
+   * @maxItems 3
+   */
+  headline: [string, string, string];
+  only: string;
+  details: string[];
+  can_revert: boolean;
+}
+/**
+ * `versions` are those that began on that day. `is_worse` says whether one with that verdict was the newest.
+ */
+export interface HealthDay {
+  period: string;
+  counts: {
+    [k: string]: number;
+  };
+  cost: number;
+  seconds: number;
+  waited: number;
+  versions: number[];
+  is_worse: boolean;
+}
+/**
+ * `verdict` is empty if nobody has watched its change, and `comparison` has the figures behind it.
+ */
+export interface HealthVersion {
+  period: string;
+  counts: {
+    [k: string]: number;
+  };
+  cost: number;
+  seconds: number;
+  waited: number;
+  reason: string;
+  verdict: string;
+  comparison: string;
 }
 export interface TrialData {
   title: string;
@@ -1281,6 +1346,7 @@ export interface CardData {
   kind: string;
   state: string;
   alerts: Alert[];
+  can_revert: boolean;
   reason: string;
   deadline: number | null;
   settles: string;
