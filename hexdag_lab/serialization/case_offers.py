@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import date
 from hashlib import sha256
@@ -14,14 +14,15 @@ from typing import Any
 from uuid import UUID
 
 from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.core.base.field_types import brief
 from hexdag_lab.core.base.wording import size
-from hexdag_lab.core.runs.cases import NewCase
+from hexdag_lab.core.runs.cases import NO_VALUE, NewCase
 from hexdag_lab.core.runs.failure import Failure
-from hexdag_lab.core.runs.value import ValueRef
 
 from . import stored, values
-from .case_keys import group_of, keyed_cases
+from .case_keys import case_key, group_of, keyed_cases
 from .content_ids import ID_LENGTH, UNSTABLE, ContentIds
+from .original import Original, UncopiedValue, original
 from .shown_fields import with_fields
 
 MAX_CASE = 10_000_000  #: bytes of one case's value
@@ -32,28 +33,39 @@ GROUP_OVERHEAD = 100  #: further bytes of a case with a group or a failure, with
 _DECIMAL = re.compile(r"-?\d+\.\d+")
 
 
-def new_cases(cases: Mapping[str, Any], keep: Callable[[Any], ValueRef], group: str = "") -> list[NewCase]:
-    """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large.
+def new_cases(cases: Mapping[str, Any], put: stored.WriteBlob, group: str = "") -> list[NewCase]:
+    """Raises `SchemaError`, with the key, for a value that cannot be stored or is too large. No blob is written then.
 
     `group` is the field that names a case's group. A case without it gets a `failure`."""
+    encoded = {key: _encode(key, value) for key, value in cases.items()}
     ids = ContentIds()
-    offers = []
-    for key, value in cases.items():
-        try:
-            kept = keep(value)
-        except SchemaError as error:
-            raise SchemaError(f"case {key!r}: {error}") from error
-        if kept.size > MAX_CASE:
-            problem = f"case {key!r} has {size(kept.size)}, and the limit is {size(MAX_CASE)}"
-            raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
-        fields = field_texts(value, ids)
-        text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
-        offer = NewCase(key, with_fields(kept, value), _stable_id(value, ids), text_digest)
-        offers.append(_with_group(offer, value, group) if group else offer)
-    return offers
+    return [_with_group(_offer(key, value, encoded.pop(key), put, ids), value, group) for key, value in cases.items()]
+
+
+def _encode(key: str, value: Any) -> Original:
+    """Return the bytes of a case's value. Raises `SchemaError` if it cannot be stored or is too large."""
+    try:
+        made = original(value)
+        if isinstance(made, UncopiedValue):
+            made = Original(*values.written(value))  # raises the reason
+    except SchemaError as error:
+        raise SchemaError(f"case {key!r}: {error}") from error
+    if made.size > MAX_CASE:
+        problem = f"case {key!r} has {size(made.size)}, and the limit is {size(MAX_CASE)}"
+        raise SchemaError(f"{problem}; give the case a path or an id, and load the data in its first stage")
+    return made
+
+
+def _offer(key: str, value: Any, made: Original, put: stored.WriteBlob | None, ids: ContentIds) -> NewCase:
+    kept = made.kept() if put is None or made.size <= MAX_INLINE else stored.write(made, put)
+    fields = field_texts(value, ids)
+    text_digest = sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:ID_LENGTH] if fields else ""
+    return NewCase(key, with_fields(kept, value), _stable_id(value, ids), text_digest)
 
 
 def _with_group(offer: NewCase, value: Any, field: str) -> NewCase:
+    if not field:
+        return offer
     try:
         return replace(offer, group=group_of(value, field))
     except SchemaError as error:
@@ -102,16 +114,41 @@ def batches(cases: Iterable[NewCase], max_bytes: int) -> Iterator[tuple[NewCase,
         yield tuple(batch)
 
 
-def polled_cases(result: Any, put: stored.WriteBlob | None, group: str = "") -> tuple[tuple[NewCase, ...], ...]:
-    """Return the cases in the result of a source node, in batches. Raises `SchemaError`."""
+def polled_cases(
+    result: Any, put: stored.WriteBlob | None, group: str = ""
+) -> tuple[Mapping[Any, Any], tuple[tuple[NewCase, ...], ...]]:
+    """Return the result of a source node without its bad cases, and all its cases in batches.
+
+    A bad case has a `failure`, and no group.
+    Raises `SchemaError` if the result is no dict, or if none of its keys can be used."""
     if not isinstance(result, Mapping):
         problem = f"the source of a queue must return a dict by key, not {type(result).__name__}"
         raise SchemaError(f'{problem}; return {{ticket["id"]: ticket for ticket in tickets}}, or {{}} for no case')
+    ids = ContentIds()
+    sound = {}
+    offers: dict[str, NewCase] = {}
+    bad_keys = []
+    for given, value in result.items():
+        try:
+            key = case_key(given)
+            if key in offers:
+                raise SchemaError(f"another case has the same key, {key!r}; add a second field to the key")
+        except SchemaError as error:
+            # The same stand-in at each poll, so that the case fails only once.
+            stand_in = f"bad-key-{sha256(_stable_id(given, ids).encode()).hexdigest()[:8]}"
+            bad_keys.append(_refused(stand_in, f"the source has returned a case under {brief(given)}: {error}"))
+            continue
+        try:
+            made = _encode(key, value)
+        except SchemaError as error:
+            offers[key] = _refused(key, str(error))
+        else:
+            offers[key] = _with_group(_offer(key, value, made, put, ids), value, group)
+            sound[given] = value
+    if bad_keys and not offers:  # the fault is the source's, and no case is kept out
+        keyed_cases(result)
+    return result if len(sound) == len(result) else sound, tuple(batches([*offers.values(), *bad_keys], MAX_ROW))
 
-    def keep(value: Any) -> ValueRef:
-        if put is None:
-            return values.encode(value)
-        kept = stored.keep(value, put)
-        return kept if len(kept.inline or b"") <= MAX_INLINE else stored.as_blob(kept, put)
 
-    return tuple(batches(new_cases(keyed_cases(result), keep, group), MAX_ROW))
+def _refused(key: str, why: str) -> NewCase:
+    return NewCase(key, values.encode(None), NO_VALUE, failure=Failure(SchemaError.__name__, why))

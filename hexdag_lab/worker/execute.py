@@ -175,7 +175,8 @@ def _run_attempt(
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, send)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
-                cases = polled_cases(value, world.keep, task.group) if task.is_source and task.is_in_run else ()
+                is_poll = task.is_source and task.is_in_run
+                value, cases = polled_cases(value, world.keep, task.group) if is_poll else (value, ())
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)

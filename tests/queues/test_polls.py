@@ -140,6 +140,63 @@ def test_a_failed_poll_is_told_and_tried_again(lab, book, fault, monkeypatch):
     assert not any(notices(desk.state, time.time()))
 
 
+@pytest.mark.parametrize(
+    ("bad", "problem"),
+    [
+        (lambda: {"x": bytes(12_000_000)}, "the limit is 10"),
+        (lambda: {"x": (number for number in [1])}, "cannot store"),
+        (lambda: {None: 5}, "key is missing"),
+        (lambda: {"x" * 400: 5}, "400 characters"),
+        (lambda: {"a ": 5}, "same key"),
+        (lambda: {f"line\n{number}": 5 for number in range(12)}, "line break"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:.*failed")
+def test_a_bad_case_of_a_poll_fails_alone_and_once(lab, book, bad, problem):
+    @hx.node
+    def tickets():
+        return {"a": 5, **bad(), "b": 6}
+
+    desk = open_desk(lab, book, tickets, solve)
+    for _ in range(2):
+        assert desk.wait(PATIENCE)["solve"] == {"a": "paid 5", "b": "paid 6"}
+        desk.poll()
+    failed = desk.cases.page(only="failed").cases
+    assert [problem in case.error for case in failed] == [True] * len(bad())
+    assert desk.retry() == []
+    with pytest.raises(hx.Refused, match="add it with a value"):
+        desk.retry(items=[failed[0].key])
+
+
+@pytest.mark.filterwarnings("ignore:.*failed")
+def test_a_case_that_was_too_large_holds_no_group_and_takes_another_value(lab):
+    @hx.node
+    def mails():
+        return {key: {"thread": "T", "file": bytes(size)} for key, size in {"a": 1, "b": 12_000_000, "c": 3}.items()}
+
+    @hx.node(each="mails")
+    def measure(mail):
+        return len(mail["file"])
+
+    desk = lab.queue("desk", hx.Dag.of(mails, measure), group="thread")
+    desk.wait(PATIENCE)
+    assert states(desk) == {"a": "done", "b": "failed", "c": "done"}
+    desk.add({"b": {"thread": "T", "file": bytes(2)}})
+    desk.poll()
+    desk.wait(PATIENCE)
+    assert desk.retry() == ["b"]
+    assert desk.wait(PATIENCE)["measure"] == {"a": 1, "b": 2, "c": 3}
+    assert not desk.cases["b"].is_flagged
+
+
+def test_a_refused_addition_leaves_no_blob(tmp_path, book):
+    with hx.Lab(pool="inline", store="memory://", blobs=tmp_path / "blobs", owner=ME) as lab:
+        desk = open_desk(lab, book)
+        with pytest.raises(hx.SchemaError, match="the limit is 10"):
+            desk.add({"fits": "marker" * 20_000, "large": "marker" * 2_000_000})
+    assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"marker" in path.read_bytes()]
+
+
 def test_a_clock_that_jumps_causes_one_poll(lab, book):
     desk = open_desk(lab, book, tickets, solve, every=600)
     desk.wait(PATIENCE)

@@ -55,12 +55,15 @@ class QueueTerms:
     group: str = ""
 
 
+NO_VALUE = "no value"  #: the `digest` of a polled case that has a bad key or value; it holds None, and cannot run
+
+
 @record
 class NewCase:
     """A case that is offered. `digest` identifies the content of its value; it is empty if nothing can.
 
     A record also has a `text_digest`, which stays the same on its way through a CSV file. `group` is empty if
-    the case stands alone. A polled case has a `failure` if its group cannot be read."""
+    the case stands alone. A polled case has a `failure` if its key, its value or its group is bad."""
 
     key: str
     value: ValueRef

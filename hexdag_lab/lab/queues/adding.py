@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping
-from functools import partial
+from dataclasses import replace
 from typing import Any
 
 from hexdag_lab.core.base.errors import Refused, SchemaError
@@ -14,12 +14,9 @@ from hexdag_lab.core.machine.queues.commands import STALE_GROUP
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.cases import CaseRecord
-from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.lab.connection.connection import Connection
 from hexdag_lab.lab.results import warn_user
-from hexdag_lab.runtime.artifacts.shipping import Shipping
-from hexdag_lab.serialization.case_offers import MAX_INLINE, batches, new_cases
-from hexdag_lab.serialization.stored import as_blob
+from hexdag_lab.serialization.case_offers import batches, new_cases
 from hexdag_lab.worker.steps.dry_guards import is_loading_dry_run
 from hexdag_lab.worker.steps.dry_listing import dry_scope, is_dry_child
 
@@ -52,11 +49,12 @@ def _add(
     name = state.run
     before = queue_of(state)
     group = before.terms.group
-    offered = new_cases(cases, partial(_keep, connection.shipping), group)
+    shipping = connection.shipping
+    offered = [replace(case, value=shipping.seal(case.value)) for case in new_cases(cases, shipping.blobs.put, group)]
     for case in offered:
         if case.failure is not None and before.case(case.key) is None:  # a known case stays in its group
             raise SchemaError(case.failure.message)
-    known = KnownRecords(name, before, connection.shipping.read)
+    known = KnownRecords(name, before, shipping.read)
     if not done:
         offered = known.drop_rekeyed(offered, cases, fields)
     parts = batches(offered, min(MAX_BATCH, connection.store.limits.value))
@@ -76,8 +74,3 @@ def _warn_of_unfinished(name: str, rows: Iterable[CaseRecord]) -> None:
     if keys := [row.key for row in rows if row.leases and (row.is_open or row.state == "failed")]:
         text = f"queue {name} has already begun {first_few(keys, MAX_NAMED)}, and done=True does not end such a case"
         warn_user(f"{text}. To keep it from acting, call cancel(items=[…]), or hexdag-lab cases --cancel", UserWarning)
-
-
-def _keep(shipping: Shipping, value: Any) -> ValueRef:
-    kept = shipping.keep(value)
-    return kept if len(kept.inline or b"") <= MAX_INLINE else shipping.seal(as_blob(kept, shipping.blobs.put))

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine.proposals.proposals import may_steer
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps.announced import drop
-from hexdag_lab.core.runs.cases import CaseRecord, CaseState, NewCase, QueueTerms
+from hexdag_lab.core.runs.cases import NO_VALUE, CaseRecord, CaseState, NewCase, QueueTerms
 from hexdag_lab.core.runs.run import Failure
 
 from .archive import settled_cases
@@ -91,6 +91,9 @@ def add_cases(step: Step, offered: Iterable[NewCase], by: str, *, done: bool = F
         if known is None:
             new.append(key)
             taken.append(case)
+        elif case.digest == NO_VALUE:  # it must not replace a value that can run
+            if known.digest != NO_VALUE and not known.has_changed:
+                changed.append(key)
         elif known.state == "waiting" and not known.leases:
             if done or known.digest != case.digest:
                 taken.append(case)
@@ -115,7 +118,7 @@ def retry(step: Step, m: ms.RetryCases) -> None:
         return step.reply(refused)
     queue = queue_of(step.state)
     if m.keys is None:
-        cases = [case for case in queue.cases.values() if case.state == "failed"]
+        cases = [case for case in queue.cases.values() if case.state == "failed" and case.digest != NO_VALUE]
     else:
         cases = list(filter(None, map(queue.case, set(m.keys))))
     cases.sort(key=lambda case: case.number)

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine.budget.case_costs import RECENT_CASES, charge_stage
 from hexdag_lab.core.machine.model_calls.evolve_calls import receipt_of, reservation_of
 from hexdag_lab.core.machine.proposals.evolve_proposals import signature_used
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.cases import NO_VALUE, CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallReceipt
 from hexdag_lab.core.runs.ratings import FAILED, CheckColumn
 from hexdag_lab.core.runs.run import backoff
@@ -46,7 +46,7 @@ def _cases_added(state: RunState, e: ev.CasesAdded) -> RunState:
                 previous = latest[group] if group in latest else queue.latest.get(group, "")
                 case = case._replace(group=group, previous=previous)
                 latest[group] = case.key
-        elif case.leases and e.by != queue.terms.source:
+        elif (case.leases or case.digest == NO_VALUE) and e.by != queue.terms.source:
             case = case._replace(corrected=case.corrected or case.digest)
         case = case._replace(value=offered.value, digest=offered.digest, text_digest=offered.text_digest)
         rows.append(case._replace(state="done", ended_at=e.at) if e.done else case)

@@ -41,7 +41,8 @@ def after_end(queue: QueueState, case: CaseRecord) -> QueueState:
     is_probe = outage is not None and outage.probe == case.key
     if outage is not None and is_probe:
         outage = outage._replace(probe="")
-    if case.state == "cancelled" or case.failure is None:
+    is_bad_input = not case.leases  # it has failed on arrival, which says nothing about the others
+    if case.state == "cancelled" or case.failure is None or is_bad_input:
         return queue._replace(outage=outage)
     failed = queue.failed_in_a_row + 1
     if outage is None and failed >= MAX_FAILED_IN_A_ROW:

@@ -11,7 +11,7 @@ from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.machine.steps.passes import ScopePass
 from hexdag_lab.core.machine.steps.record import StepEntry
 from hexdag_lab.core.proposals.tool_call import EarlierCall
-from hexdag_lab.core.runs.cases import CaseRecord
+from hexdag_lab.core.runs.cases import NO_VALUE, CaseRecord
 from hexdag_lab.core.runs.model_calls import FREE, CallReservation
 from hexdag_lab.core.runs.steps import StepIntent, StepPlace
 
@@ -44,6 +44,9 @@ def refusal_to_retry(state: RunState, case: CaseRecord) -> Refused | None:
     # An unmarked effect has no record that would prevent the repeat.
     if why := _why_not_retried(state, case):
         return Refused(why, rule="case-state", fix="to handle it once more, add it under a new key")
+    if case.digest == NO_VALUE:
+        text = f"case {case.key!r} has nothing to run on, because the source has returned a bad key or value for it"
+        return Refused(text, rule="case-state", fix="add it with a value that fits, and retry; or cancel it")
     stages = set(graph_of(state).stages)
     finished = _stages_with_effects(state, case).intersection(case.results)
     removed = finished - stages
