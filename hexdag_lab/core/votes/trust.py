@@ -265,12 +265,12 @@ def standing(lessons: Iterable[Lesson], seat: Seat, others: Iterable[Seat] = ())
     trust = Trust().after(given)
     points = tuple(point for lesson in given if (point := _point(lesson, seat.id)) is not None)
     seats = {s.id: s for s in others} | {seat.id: seat}
-    pairs = trust.earned(seats.values()).alike
+    pairs = trust.earned(other for other in seats.values() if trust.logit(other.id)).alike
     alike = [(b if a == seat.id else a, found / 1000) for a, b, found in pairs if seat.id in (a, b)]
     alike.sort(key=lambda pair: (-pair[1], pair[0]))
-    found = Standing(seat.id, float(trust.chance(seat.id)), trust.logit(seat.id) / 1000, points, tuple(alike))
-    found.record = trust.records.get(seat.id, VoterRecord())
-    return found
+    earned = Standing(seat.id, float(trust.chance(seat.id)), trust.logit(seat.id) / 1000, points, tuple(alike))
+    earned.record = trust.records.get(seat.id, VoterRecord())
+    return earned
 
 
 def _point(lesson: Lesson, agent: str) -> Point | None:

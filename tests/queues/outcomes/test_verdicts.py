@@ -128,6 +128,17 @@ def test_a_model_reads_the_cases_only_if_it_may(desk, lab, worse, reads):
     assert ("T58" in prompt) == bool(reads)
 
 
+def test_a_model_can_propose_after_the_event(desk, lab):
+    with ScriptedEndpoint(lambda prompt: {"reason": "nothing to do", "steps": []}) as model:
+        lab.add_agent(hx.LLMAgent("coach", model="scripted", url=model.url, votes=False, proposes={"ChangeWentWrong"}))
+        desk.handle(*[FINE] * 40)
+        desk.change()
+        desk.handle(*[CRASHES] * 5)
+        desk.queue.feed.wait(lambda state: state.hooks["coach"] >= state.hookable, PATIENCE)
+        (asked,) = model.asked
+    assert "v2 by ap/p1 is worse" in asked.prompt
+
+
 def test_overruled_calls_count_unless_the_change_touches_approve(desk):
     desk.handle(*[FINE] * 40)
     change = desk.change(limit=50)

@@ -48,7 +48,7 @@ class ChangeWatch(NamedTuple):
     """A change whose cases are counted.
 
     Attributes:
-        outcome: As it was last journaled. `counted` has the present figures.
+        outcome: As it was last journaled. `count_cases` has the present figures.
         counts_overruled: False if the change touches `approve=`, since people then see other calls than before.
         earlier_cases: How many of those `before` have begun on the version before.
         before: The cases in the order of their start, as in `after`.
@@ -72,7 +72,7 @@ class ChangeWatch(NamedTuple):
         after = tuple(new if case.key == row.key else case for case in self.after)
         return self._replace(before=before, after=after)
 
-    def counted(self, tests: Iterable[CheckColumn]) -> ChangeOutcome:
+    def count_cases(self, tests: Iterable[CheckColumn]) -> ChangeOutcome:
         """Return its outcome with the present figures."""
         before, after = self._ends(tests)
         wrong = tuple(wrong_keys(after))

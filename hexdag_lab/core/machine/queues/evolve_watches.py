@@ -31,7 +31,7 @@ def _without_decided(queue: QueueState, before: QueueState) -> QueueState:
     """Stops counting for a change that has its verdict, and keeps the figures that it had `before`."""
     if not queue.watches or queue.watches[-1].outcome.verdict == "watching":
         return queue
-    outcome = queue.watches[-1].counted(before.tests)
+    outcome = queue.watches[-1].count_cases(before.tests)
     return queue._replace(watches=queue.watches[:-1], outcomes=queue.outcomes.set(str(outcome.version), outcome))
 
 

@@ -35,7 +35,7 @@ def due_outcome(state: RunState, watch: ChangeWatch, at: float) -> ChangeOutcome
     verdict = watch.verdict(queue.tests, is_replaced=version < state.version)
     if verdict == "watching":
         return None
-    outcome = replace(watch.counted(queue.tests), verdict=verdict, at=at)
+    outcome = replace(watch.count_cases(queue.tests), verdict=verdict, at=at)
     if verdict == "held":
         return replace(outcome, teaches_trust=watch.counts_overruled and not _has_bad_rating(queue, version))
     if verdict == "unclear":

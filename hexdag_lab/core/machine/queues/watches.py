@@ -28,7 +28,7 @@ def outcome_of(state: RunState, version: int | None) -> ChangeOutcome | None:
     watch = next((watch for watch in state.queue.watches if watch.outcome.version == version), None)
     if watch is None:
         return state.queue.outcomes.get(str(version))
-    outcome = watch.counted(state.queue.tests)
+    outcome = watch.count_cases(state.queue.tests)
     if outcome.verdict == "watching" and state.finished:  # no further case will come
         return replace(outcome, verdict="unclear")
     return outcome
