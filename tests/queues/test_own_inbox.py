@@ -58,7 +58,7 @@ def test_each_person_has_their_own_count(lab, command, viewer, own):
     finally:
         screen.bench.stop()
     assert [card["may_decide"] for card in state_of(lab, viewer)["inbox"]] == [viewer == "lena"] * 2
-    last_line = command("inbox", "--by", viewer).splitlines()[-1]
+    last_line = command("inbox", "--of", viewer).splitlines()[-1]
     assert last_line.startswith(f"{own} decision")
     assert f"for {viewer}, and {3 - own} for others" in last_line
 

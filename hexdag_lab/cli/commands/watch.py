@@ -62,7 +62,7 @@ def add(commands: Commands) -> None:
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
     inbox.add_argument("--full", action="store_true", help="show long reasons in full, and all calls of tools")
     inbox.add_argument("--expired", action="store_true", help="also show expired proposals that can be renewed")
-    inbox.add_argument("--by", default=None, help="the person whose inbox it is; default: your login name")
+    inbox.add_argument("--of", metavar="NAME", help="the person whose inbox it is; default: your login name")
     inbox.add_argument("--json", action="store_true", help="print the open ones as JSON")
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
@@ -206,7 +206,7 @@ def _inbox(options: argparse.Namespace) -> None:
             print(json.dumps(_inbox_as_data(lab), indent=1))
             return
         found = lab.inbox()
-        viewer = options.by or lab.owner.id
+        viewer = options.of or lab.owner.id
         own = OwnDecisions(viewer).among(found)
         found.sort(key=lambda handle: handle.id not in own)
         groups = inbox_groups(found)
@@ -235,7 +235,7 @@ def _inbox(options: argparse.Namespace) -> None:
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)
             console.print(f"hexdag-lab vote {proposal.id} approve|reject|abstain|request_changes", style="dim")
-        console.print(_describe_inbox(len(own), len(found) - len(own), viewer, has_by=bool(options.by)), soft_wrap=True)
+        console.print(_describe_inbox(len(own), len(found) - len(own), viewer, has_by=bool(options.of)), soft_wrap=True)
         renewals = Renewals().of_lab(lab, lab.runs())
         for state, new in renewals if options.expired else ():
             terminal.print_card(console, state, replace(new, id=new.renews, state=ProposalState.EXPIRED), viewer)
@@ -253,7 +253,7 @@ def _describe_inbox(own: int, others: int, viewer: str, *, has_by: bool) -> str:
     if has_by and own:
         text += f"; add --by {shlex.quote(viewer)} to these commands"
     elif not has_by and not own:
-        text += "; --by NAME shows the inbox of another person"
+        text += "; --of NAME shows the inbox of another person"
     return safe_line(text)
 
 
