@@ -9,6 +9,7 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.runs.value import ValueRef
 
 from . import values
+from .changed_classes import with_new_defaults
 from .original import Original, UncopiedValue, original
 
 ReadBlob = Callable[[str], bytes]
@@ -45,6 +46,12 @@ def read(ref: ValueRef, fetch: ReadBlob) -> Any:
     if ref.inline is not None and not ref.parts:
         return values.decode(ref, ref.inline)
     return fetched(ref, fetch).itself()
+
+
+def read_for_case(ref: ValueRef, fetch: ReadBlob) -> Any:
+    """Like `read`, for a value or a result of a case, which may be older than some fields of its classes."""
+    value = read(ref, fetch)
+    return with_new_defaults(value) if ref.codec == "pickle" else value
 
 
 def fetched(ref: ValueRef, fetch: ReadBlob) -> Original:

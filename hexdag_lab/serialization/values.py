@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.pickling.pickler import Pickler, loads
 from hexdag_lab.support.open_figures import figures_closed
 
+from .changed_classes import describe_lost_class
 from .columns import LARGE, BufferPickler
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
@@ -80,10 +81,10 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bo
         with figures_closed(data):
             return loads(data, buffers, writable=writable)
     except (Exception, SystemExit) as error:  # unpickling runs any class's own code
-        raise SchemaError(
-            f"cannot read a stored value ({type(error).__name__}: {error}); "
-            "install the packages of its class in the version that wrote it"
-        ) from error
+        is_lost = isinstance(error, ImportError | AttributeError)
+        fix = describe_lost_class(data) if is_lost else ""
+        fix = fix or "give new fields of its class a default, or install its packages in the version that wrote it"
+        raise SchemaError(f"cannot read a stored value ({type(error).__name__}: {error}); {fix}") from error
 
 
 def decode(ref: ValueRef, data: bytes) -> Any:

@@ -23,6 +23,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.publish.past_cases import whole_case
 from hexdag_lab.runtime.thread import on_thread
+from hexdag_lab.serialization.changed_classes import with_new_defaults
 from hexdag_lab.worker.queues.finished import FinishedCase
 from hexdag_lab.worker.queues.grading import MAX_REASON, GradingContext, run_test
 from hexdag_lab.worker.reporter.attempt_calls import LabLink
@@ -156,4 +157,6 @@ def grading_context(state: RunState, shipping: Shipping, send: SendCommand) -> G
         wait_in_place=wait_in_place,
     )
     settings = CallSettings(state.ledger.models, has_budget=state.budget is not None)
-    return GradingContext(shipping.read, link, settings, queue_of(state).terms.allow)
+    return GradingContext(
+        lambda ref: with_new_defaults(shipping.read(ref)), link, settings, queue_of(state).terms.allow
+    )

@@ -26,6 +26,7 @@ from hexdag_lab.core.runs.cases import CaseState
 from hexdag_lab.core.runs.ratings import FAILED, CaseCheck, Rating
 from hexdag_lab.core.runs.value import DATA_CODECS, ValueRef
 from hexdag_lab.serialization.case_keys import case_key
+from hexdag_lab.serialization.changed_classes import with_new_defaults
 from hexdag_lab.serialization.shown_fields import read_fields
 
 from .item_cells import shown_text
@@ -231,7 +232,18 @@ class Case:
         return {stage: kept for stage in self.finished if (kept := results[stage].value) is not None}
 
     def _read(self, ref: ValueRef | None) -> Any:
-        return None if ref is None else self._read_stored(ref)
+        if ref is None:
+            return None
+        value = self._read_stored(ref)
+        return with_new_defaults(value) if ref.codec == "pickle" else value
+
+    def _listed(self, ref: ValueRef | None) -> Any:
+        """Return a value for a table. If its class is gone, the fields that were stored beside it stand in."""
+        try:
+            return self._read(ref)
+        except SchemaError as error:
+            fields = None if ref is None else read_fields(ref)
+            return f"<{error}>" if fields is None else fields.data
 
     def _is_private(self, node: str) -> bool:
         if node in self.row.results and self.row.results[node].is_private:
@@ -436,7 +448,7 @@ class CaseList(Mapping[str, Case]):
             columns["received_by"] = [case.received_by for case in cases]
         columns["error"] = [case.error for case in cases]
         columns["flagged"] = [case.is_flagged for case in cases]
-        columns["value"] = [case.value for case in cases]
+        columns["value"] = [case._listed(case.row.value) for case in cases]
         columns |= field_columns("value", columns["value"])
         if self._queue.ratings:
             for name, field in {"rating": "value", "note": "note", "expect": "expect", "rated_by": "by"}.items():
@@ -444,7 +456,7 @@ class CaseList(Mapping[str, Case]):
         stages = chain(graph_of(self._run).stages, *(case.stages for case in cases))
         for stage in dict.fromkeys(stages):
             name = f"{stage} (stage)" if stage in columns else stage
-            columns[name] = [case.results.get(stage) for case in cases]
+            columns[name] = [case._listed(case._kept_results().get(stage)) for case in cases]
             columns |= field_columns(name, columns[name])
         for name, label in self.test_labels.items():
             columns[f"{name} (test)" if label in columns else label] = [case.tests.get(name) for case in cases]

@@ -137,7 +137,7 @@ class DryCase:
             actions = tuple(call.for_diff() for call in run.actions)
             return CaseRun("failed", f"{row.stage}: {row.failure}", actions=actions)
         assert task.dry_run is not None
-        read = partial(stored.read, fetch=world.fetch)
+        read = partial(stored.read_for_case, fetch=world.fetch)
         context = GradingContext(read, link, task.calls or CallSettings(), task.dry_run.allow, task.fence)
         tests = {name: unpack(code, digest) for name, digest, code in recording.tests}
         return grade(run, FinishedCase.of(recording.past, source, recording.tools), recording.rating, tests, context)

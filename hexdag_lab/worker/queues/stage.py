@@ -172,7 +172,7 @@ class LoadedStage:
             result = StageResult("own", held.case.value) if own.up == self._stage.source else held.results[own.up]
             if result.kind == "skipped":
                 continue
-            value = {} if result.value is None else stored.read(result.value, self._world.fetch)
+            value = {} if result.value is None else stored.read_for_case(result.value, self._world.fetch)
             if result.kind == "own":
                 value = {held.case.key: value}
             if own.param == MANY:

@@ -112,4 +112,4 @@ def _receive_at_once(scope: StepScope, seconds: float | None, dry_run: Any) -> A
 def read_value(ref: ValueRef, link: LabLink, classes: Classes) -> Any:
     """Return a value of another case, made of the classes of a stage's own code."""
     with made_of(classes):  # a large value has several blobs
-        return stored.read(ref, lambda blob: link.fetch(ref._replace(sha256=blob)))
+        return stored.read_for_case(ref, lambda blob: link.fetch(ref._replace(sha256=blob)))
