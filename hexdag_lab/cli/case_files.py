@@ -1,64 +1,106 @@
-"""Reads the cases of a queue from CSV and JSON lines, also as spreadsheets and Windows save them.
+"""Reads the cases of a queue from CSV, JSON and workbooks, also as spreadsheets and Windows save them.
 
-The cells of a CSV file stay text, so 007 keeps its zeros, and no date or amount is guessed.
+The cells of a table stay text, so 007 keeps its zeros, and no date or amount is guessed.
 """
 
 from __future__ import annotations
 
 import codecs
 import csv
-import io
 import json
 import re
 import unicodedata
-from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import islice, zip_longest
 from pathlib import Path
 from typing import Any
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import brief
-from hexdag_lab.core.base.limits import MOST_FILE, check_file
-from hexdag_lab.serialization.case_keys import keyed_cases
+from hexdag_lab.core.base.limits import MOST_FILE
+from hexdag_lab.core.base.wording import first_few
+from hexdag_lab.serialization.case_keys import MAX_NAMED, keyed_cases, record_key
+from hexdag_lab.support.text_files import read_bytes
+
+from .case_rows import TOTAL, TableRow, find_header, summary_rows, table_records
+from .workbooks import read_sheets
 
 DELIMITERS = ",;\t|"
-MAX_TITLE_ROWS = 20  #: above the header
-_WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"PAR1")
+_ZIP = b"PK\x03\x04"
+_OTHER_TABLES = (b"\xd0\xcf\x11\xe0", b"PAR1")  #: .xls or an encrypted workbook, and Parquet
+_JSON_START = re.compile(r"\s*(\{|\[\s*[{\]])")
+_LINE = re.compile(r".*\n|.+")
 _WHOLE_NUMBER = re.compile(r"0*(\d+?)(?:[.,]0+)?")
 _ROUNDED_NUMBER = re.compile(r"\d(?:[.,]\d+)?[Ee]\+\d+")
-_TOTAL = re.compile(r"(grand |sub-?)?totals?:?|(sum|summe|gesamt|ergebnis|totale|totaal):?", re.IGNORECASE)
 
-PlacedRecords = Iterator[tuple[str, Any]]
+PlacedRecords = dict[str, Any]  #: by their places, such as "line 3"
 
 
-def read_cases(path: Path, key: Sequence[str], encoding: str | None = None) -> dict[str, Any]:
-    """Return the records of a file by their keys. Raises `SchemaError`, which names the line."""
-    check_file(str(path), path.stat().st_size)
+def read_cases(
+    path: Path,
+    key: Sequence[str],
+    encoding: str | None = None,
+    *,
+    sheet: str | None = None,
+    known: Collection[str] = (),
+    exact_keys: bool = False,
+) -> dict[str, Any]:
+    """Return the records of a file by their keys. Raises `SchemaError`, which names the line.
+
+    `known` has the queue's keys. With `exact_keys`, no key is suspected of being a spreadsheet's work."""
     try:
-        text = _decode(path.read_bytes(), encoding)
-        is_json = path.suffix.lower() in (".json", ".jsonl", ".ndjson") or text.lstrip().startswith("{")
-        records = list(_json_records(text) if is_json else _csv_records(text, key))
-        return keyed_cases([record for _, record in records], key, place=lambda position: records[position][0])
+        records, is_table = _read_records(path, key, encoding, sheet)
+        if is_table and not exact_keys:
+            _check_summaries(records, key, known)
+        places = list(records)
+        cases = keyed_cases(list(records.values()), key, place=places.__getitem__)
+        if not exact_keys:
+            _check_spelling(dict(zip(cases, places, strict=True)), known)
     except SchemaError as error:
         raise SchemaError(f"{path}: {error}. No case was added") from None
+    return cases
 
 
-def check_spelling(keys: Collection[str], known: Collection[str]) -> None:
+def _read_records(
+    path: Path, key: Sequence[str], encoding: str | None, sheet: str | None
+) -> tuple[PlacedRecords, bool]:
+    """Return the records of a file, and whether it is a table."""
+    data = read_bytes(path)
+    if data.startswith(_ZIP):
+        return _sheet_records(read_sheets(data, sheet), key), True
+    text = re.sub(r"\r\n?", "\n", _decode(data, encoding))
+    if sheet is not None:
+        raise SchemaError("it is no workbook; leave out --sheet")
+    if path.suffix.lower() in (".json", ".jsonl", ".ndjson") or _JSON_START.match(text):
+        return _json_records(text, key), False
+    return _csv_records(text, key), True
+
+
+def _check_summaries(records: PlacedRecords, key: Sequence[str], known: Collection[str]) -> None:
+    for place in summary_rows(records, key):
+        problem = f"{place} looks like a row of totals, or a note"
+        try:
+            own = record_key(records[place], key)
+        except SchemaError:
+            raise SchemaError(f"{problem}; delete that row, or give it a key if it is a case") from None
+        if own not in known:
+            raise SchemaError(f"{problem}; delete that row, or pass --exact-keys if it is a case")
+
+
+def _check_spelling(places: Mapping[str, str], known: Collection[str]) -> None:
     """Raise `SchemaError` for a key that a spreadsheet may have added, or rewritten so that its case runs twice."""
-    fix = "Save that column as text, or pass --exact-keys if it is a new case. No case was added"
-    spellings = {_plain_spelling(key): key for key in known if key not in keys}
-    for key in keys:
+    fix = "Save that column as text, or pass --exact-keys if it is a new case"
+    spellings = {_plain_spelling(key): key for key in known if key not in places}
+    for key, place in places.items():
         if key in known:
             continue
-        if _TOTAL.fullmatch(key):
-            advice = "Delete that row, or pass --exact-keys if it is a case. No case was added"
-            raise SchemaError(f"the key {key} looks like a row of totals. {advice}")
+        if TOTAL.fullmatch(key):
+            advice = "Delete that row, or pass --exact-keys if it is a case"
+            raise SchemaError(f"{place}: the key {key} looks like a row of totals. {advice}")
         if any(map(_ROUNDED_NUMBER.fullmatch, key.split("/"))):
-            raise SchemaError(f"the key {key} looks like a number that a spreadsheet has rounded. {fix}")
+            raise SchemaError(f"{place}: the key {key} looks like a number that a spreadsheet has rounded. {fix}")
         if (other := spellings.get(_plain_spelling(key))) is not None:
-            raise SchemaError(f"the key {key} looks like {other}, which the queue has already. {fix}")
+            raise SchemaError(f"{place}: the key {key} looks like {other}, which the queue has already. {fix}")
 
 
 def _plain_spelling(key: str) -> str:
@@ -67,8 +109,8 @@ def _plain_spelling(key: str) -> str:
 
 
 def _decode(data: bytes, encoding: str | None) -> str:
-    if data.startswith(_WORKBOOKS):
-        raise SchemaError("it is not a text file; save it as CSV")
+    if data.startswith(_OTHER_TABLES):
+        raise SchemaError("it is not a text file; save it as CSV, or as .xlsx without a password")
     if encoding is None:
         encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8"
     try:
@@ -84,72 +126,99 @@ def _decode(data: bytes, encoding: str | None) -> str:
     return text.lstrip("\ufeff").removesuffix("\x1a")
 
 
-def _json_records(text: str) -> PlacedRecords:
-    is_array = text.lstrip().startswith("[")
-    for number, line in enumerate([text] if is_array else io.StringIO(text, newline=None), start=1):
-        if not line.strip():
-            continue
-        try:
-            value = json.loads(line.lstrip("\ufeff").rstrip())
-        except json.JSONDecodeError as error:
-            where = f"line {number + error.lineno - 1}, column {error.colno}"
-            raise SchemaError(f"{where} is not JSON ({error.msg}); write one object on each line") from None
-        except RecursionError:
-            raise SchemaError(f"line {number} is nested too deeply") from None
-        if is_array:
-            yield from ((f"record {position}", record) for position, record in enumerate(value, start=1))
-        else:
-            yield f"line {number}", value
+def _json_records(text: str, key: Sequence[str]) -> PlacedRecords:
+    """Read one object on each line, a list, or an object with one list."""
+    lines = {number: line for number, line in enumerate(text.split("\n"), start=1) if line.strip()}
+    if not lines:
+        return {}
+    if len(lines) > 1 and _is_object(next(iter(lines.values()))):
+        return {f"line {number}": _parse_json(line, number) for number, line in lines.items()}
+    value = _parse_json(text, 1)
+    if isinstance(value, dict):
+        lists = [name for name, inner in value.items() if isinstance(inner, list)]
+        if key[0] in value or not lists:  # a single case, which may have lists of its own
+            if len(lines) > 1 and any(_has_field(inner, key[0]) for name in lists for inner in value[name]):
+                problem = f"both the object and the records in its list have {key[0]!r}"
+                raise SchemaError(f"{problem}; save only the list, or put [ ] around the object if it is the case")
+            return {f"line {min(lines)}": value}
+        if len(lists) > 1:
+            problem = f"its object has no field {key[0]!r}, and several lists: {first_few(lists, MAX_NAMED)}"
+            raise SchemaError(f"{problem}; keep only the list of the cases")
+        value = value[lists[0]]
+    if not isinstance(value, list):
+        raise SchemaError(f"it holds {brief(value)}; write a list of objects, or one object on each line")
+    return {f"record {position}": record for position, record in enumerate(value, start=1)}
+
+
+def _has_field(record: Any, name: str) -> bool:
+    return isinstance(record, dict) and name in record
+
+
+def _is_object(line: str) -> bool:
+    try:
+        return isinstance(_parse_json(line, 1), dict)
+    except SchemaError:
+        return False
+
+
+def _parse_json(text: str, first_line: int) -> Any:
+    try:
+        return json.loads(text.lstrip("\ufeff").rstrip())
+    except json.JSONDecodeError as error:
+        where = f"line {first_line + error.lineno - 1}, column {error.colno}"
+        fix = "check that the file is whole, and is a list of objects, or has one object on each line"
+        raise SchemaError(f"{where} is not JSON ({error.msg}); {fix}") from None
+    except RecursionError:
+        raise SchemaError(f"line {first_line} is nested too deeply") from None
+    except ValueError:
+        raise SchemaError(f"line {first_line} has a number with too many digits; put quotes around it") from None
+
+
+def _sheet_records(sheets: Mapping[str, list[TableRow]], key: Sequence[str]) -> PlacedRecords:
+    """Read the one sheet that has the key's columns."""
+    tables = {}
+    for name, all_rows in sheets.items():
+        rows = iter(all_rows)
+        if (header := find_header(rows, key)) is not None:
+            tables[name] = header, rows
+    if not tables:
+        raise SchemaError(f"{_no_header(key)}, and no such column is in {first_few(list(sheets), MAX_NAMED)}")
+    if len(tables) > 1:
+        names = first_few(list(map(repr, tables)), MAX_NAMED)
+        raise SchemaError(f"the sheets {names} all have the column {key[0]!r}; choose one with --sheet")
+    header, rows = tables.popitem()[1]
+    return table_records(header, rows, key)
 
 
 def _csv_records(text: str, key: Sequence[str]) -> PlacedRecords:
+    """The key's name tells the separator, and where a title ends."""
     if not text.strip():
-        return
+        return {}
     csv.field_size_limit(MOST_FILE)
-    header, rows = _find_header(text, key)
-    if doubled := [name for name, count in Counter(header).items() if name and count > 1]:
-        raise SchemaError(f"two columns are named {doubled[0]!r}; rename one of them")
-    for line, cells in rows:
-        if _column_names(cells, key) == header:  # several exports were joined
-            continue
-        if len(cells) == 1 < len(header):  # a footer would become a case
-            raise SchemaError(f"line {line} has only one cell, {brief(cells[0])}; complete that line, or delete it")
-        if any(cell.strip() for cell in cells[len(header) :]):
-            problem = f"line {line} has {len(cells)} cells, but the header has {len(header)}"
-            raise SchemaError(f"{problem}; put quotes around a text that contains the separator")
-        columns = enumerate(zip_longest(header, cells, fillvalue=""), start=1)
-        yield f"line {line}", {name or f"column {n}": cell for n, (name, cell) in columns if name or cell.strip()}
-
-
-def _find_header(text: str, key: Sequence[str]) -> tuple[list[str], Iterator[tuple[int, list[str]]]]:
-    """Return the header and the rows below it. The key's name tells the separator, and where a title ends."""
+    lines = _LINE.findall(text)
     for delimiter in DELIMITERS:
-        rows = _rows(text, delimiter)
+        rows = _csv_rows(lines, delimiter)
+        header = None
         with suppress(SchemaError):  # with the wrong separator, quotes seem misplaced
-            for _, cells in islice(rows, MAX_TITLE_ROWS + 1):
-                header = _column_names(cells, key)
-                if set(key) <= set(header):
-                    return header, rows
-    first_line = brief(text.strip().splitlines()[0])
-    raise SchemaError(f"no header has {' and '.join(map(repr, key))}; --key names a column, and it begins {first_line}")
+            header = find_header(rows, key)
+        if header is not None:
+            return table_records(header, rows, key)
+    raise SchemaError(f"{_no_header(key)}, and it begins {brief(text.strip().splitlines()[0])}")
 
 
-def _column_names(cells: list[str], key: Sequence[str]) -> list[str]:
-    names = [cell.lstrip("\ufeff").strip() for cell in cells]
-    in_other_case = {name.casefold(): name for name in key if name not in names}
-    return [in_other_case.get(name.casefold(), name) for name in names]
+def _no_header(key: Sequence[str]) -> str:
+    return f"no header has {' and '.join(map(repr, key))}; --key names a column"
 
 
-def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
+def _csv_rows(lines: list[str], delimiter: str) -> Iterator[TableRow]:
     # Unless it is strict, one unclosed quote swallows all later cases.
-    reader = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True, strict=True)
-    line = 1
+    reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True, strict=True)
+    start = 0
     try:
         for cells in reader:
             if any(cell.strip() for cell in cells):
-                yield line, cells
-            line = reader.line_num + 1
+                yield TableRow(f"line {start + 1}", cells, "".join(lines[start : reader.line_num]))
+            start = reader.line_num
     except csv.Error as error:
-        raise SchemaError(
-            f"line {line} has a misplaced quote ({error}); close it, or double it inside a text"
-        ) from None
+        fix = "check that the file is whole, and close the quote, or double it inside a text"
+        raise SchemaError(f"line {start + 1} has a misplaced quote ({error}); {fix}") from None

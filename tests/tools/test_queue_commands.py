@@ -85,6 +85,13 @@ def test_a_key_that_a_spreadsheet_has_made_needs_to_be_confirmed(restartable, co
     assert "2 cases added" in command(f"{add} --exact-keys")
 
 
+@pytest.mark.parametrize("depth", [600, 100_000])
+def test_an_expectation_that_is_too_deep_is_refused(restartable, command, depth):
+    restartable.lab.queue("desk", graph()).add({"T1": 0}, done=True)
+    nested = '{"a":' * depth + "1" + "}" * depth
+    assert "nested too deeply" in command(f"rate desk T1 bad --by {ME} --expect {nested}", code=2)
+
+
 def test_a_stopped_queue_is_reverted_before_any_case_gets_the_bad_version(restartable, command, tmp_path):
     desk = restartable.lab.queue("desk", graph())
     restartable.lab.queue("desk", graph("b")).inbox()[0].vote(ME, "approve")

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from hexdag_lab.cli.case_files import check_spelling, read_cases
+from hexdag_lab.cli.case_files import read_cases
 from hexdag_lab.cli.parser import Commands, screen, watched
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.safe_text import safe_line
@@ -46,14 +46,16 @@ QUEUE = "the name of a queue; `hexdag-lab runs` lists them"
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    adding = commands.add("add", _add, "add the cases in a CSV or JSON lines file to a queue")
+    adding = commands.add("add", _add, "add the cases in a CSV, JSON or .xlsx file to a queue")
     adding.add_argument("queue", help=QUEUE)
-    adding.add_argument("file", help="each row or line is a case; the cells of a CSV file stay text")
+    adding.add_argument("file", help="each row or record is a case; the cells of a table stay text")
     text = "the column or field of the key; repeatable"
     adding.add_argument("--key", action="append", required=True, metavar="FIELD", help=text)
     adding.add_argument("--done", action="store_true", help="only record them, because they were handled before")
     adding.add_argument("--encoding", help="that of the file, such as cp1252; default: UTF-8, or UTF-16 with its mark")
-    adding.add_argument("--exact-keys", action="store_true", help="accept 7 or 7.0 as new, although the queue has 007")
+    adding.add_argument("--sheet", metavar="NAME", help="that of a workbook; default: the one with the key's column")
+    text = "accept a row that looks like totals, and 7 or 7.0 as new although the queue has 007"
+    adding.add_argument("--exact-keys", action="store_true", help=text)
     cases = commands.add("cases", _cases, "list the cases of a queue; show, retry or cancel some")
     cases.add_argument("queue", help=QUEUE)
     cases.add_argument("--search", default="", metavar="TEXT", help="only those with this text in a value or an error")
@@ -88,9 +90,11 @@ def open_queue(lab: Lab, options: argparse.Namespace) -> Queue:
 def _add(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         queue = open_queue(lab, options)
-        cases = read_cases(Path(options.file), options.key, options.encoding)
-        if not options.exact_keys:
-            check_spelling(cases, set(queue.cases))
+        path = Path(options.file)
+        known = set(queue.cases)
+        cases = read_cases(
+            path, options.key, options.encoding, sheet=options.sheet, known=known, exact_keys=options.exact_keys
+        )
         with _printing_warnings():
             new = queue.add(list(cases.values()), options.key, done=options.done, by=options.by)
             verb = "recorded as done" if options.done else "added"
@@ -135,6 +139,8 @@ def _rate(options: argparse.Namespace) -> None:
         expect = json.loads(options.expect or "null")
     except ValueError as error:
         raise ValueError(f"--expect takes JSON, as in {EXPECT}: {error}") from None
+    except RecursionError:
+        raise ValueError(f"--expect is nested too deeply; name only the fields that matter, as in {EXPECT}") from None
     with watched(options.store) as lab:
         rating = None if options.rating == "none" else options.rating
         open_queue(lab, options).rate(options.key, rating, options.note, expect, by=options.by, via="cli")

@@ -63,6 +63,8 @@ def _plain_expect(expect: object) -> dict[str, Any]:
         return dict(describe(_with_numbers(expect or {})))
     except Undescribable as error:
         raise SchemaError(f"expect takes plain values, not a {error}; write a rule as one of tests=[…]") from None
+    except RecursionError:
+        raise SchemaError(f"expect is nested too deeply; name only the fields that matter, {EXAMPLE}") from None
 
 
 def _with_numbers(value: Any) -> Any:

@@ -1,0 +1,193 @@
+"""A file of cases is read rightly, or refused by line."""
+
+import io
+import json
+import os
+import re
+import sys
+from datetime import date, datetime
+from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.cli.case_files import read_cases
+from hexdag_lab.core.base import limits
+from hexdag_lab.support.text_files import read_stdin
+
+HEADER = "id,date,amount,customer,note\n"
+ROWS = HEADER + "T1,2027-01-04,10.50,Ann,late\nT2,2027-01-05,20,Bo,\n"
+RECORDS = [{"id": "T1", "tags": ["a"]}, {"id": "T2", "tags": []}]
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read_text(text, key="id", **options):
+        (tmp_path / "cases").write_text(text)
+        return read_cases(tmp_path / "cases", [key], **options)
+
+    return read_text
+
+
+@pytest.mark.parametrize(
+    ("text", "problem", "mistake", "correction"),
+    [
+        (HEADER + "T3,2027-01-04,1,249.50,Cy,\n", "line 2 has 6 cells", "1,249.50", '"1,249.50"'),
+        (HEADER + "T3,2027-01-04,19,99,Cy,\n", "line 2 has 6 cells", "19,99", '"19,99"'),
+        (HEADER + "T3,2027-01-04,5,Li, Cy,\n", "line 2 has 6 cells", "Li, Cy", '"Li, Cy"'),
+        (ROWS + "T3,2027-01-04,5,Li,Cy,\n", "line 4 has 6 cells", "Cy,", "Cy"),
+        (ROWS.replace("\n", ",\n") + "T3,2027-01-04,5,Li,Cy,,\n", "line 4 has 7 cells", "Li,Cy", '"Li,Cy"'),
+        (ROWS + "T3,2027-01-05,12", "line 4 .* cut off", ",12", ",12\n"),
+        (HEADER + "T3,2027-01-05,12", "line 2 .* cut off", ",12", ",12\n"),
+    ],
+)
+def test_a_shifted_or_cut_row_is_refused_until_the_advice_is_followed(read, text, problem, mistake, correction):
+    with pytest.raises(hx.SchemaError, match=problem):
+        read(text)
+    assert "T3" in read(text.replace(mistake, correction))
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        "Total,,30.50,,",
+        "Total (2),,31,,",
+        "Ann Total,,10.50,,",
+        "Insgesamt,,30.5,,",
+        "2,Total,30.50,,",
+        "Made by us,,,,",
+    ],
+)
+def test_a_row_of_totals_is_refused_unless_it_is_confirmed(read, row):
+    with pytest.raises(hx.SchemaError, match=r"line 4 .* totals"):
+        read(ROWS + row)
+    confirmed = read(ROWS + row, exact_keys=True)
+    assert read(ROWS + row, known=confirmed) == confirmed
+
+
+def test_totals_without_a_key_are_not_advised_to_get_one(read):
+    with pytest.raises(hx.SchemaError, match=r"line 4 .* totals.*delete"):
+        read(ROWS + ",Total,30.50,,\n")
+
+
+@pytest.mark.parametrize(
+    ("text", "last"),
+    [
+        (ROWS + "T3,2027-01-06,5,Cy,", ["T3", "2027-01-06", "5", "Cy", ""]),
+        (ROWS + "T3,2027-01-06,5\n", ["T3", "2027-01-06", "5", "", ""]),
+        (ROWS + "T3,2027-01-06,30.50,Total,\n", ["T3", "2027-01-06", "30.50", "Total", ""]),
+        (HEADER + "T1,2027-01-04,5,Ann\nT2,2027-01-04,6,Bo", ["T2", "2027-01-04", "6", "Bo", ""]),
+        (HEADER + "T1,2027-01-04,5,Ann,late,\nT2,2027-01-04,6,Bo,,", ["T2", "2027-01-04", "6", "Bo", ""]),
+        (HEADER + 'T1,2027-01-04,5,"Li, Ann",late,\n', ["T1", "2027-01-04", "5", "Li, Ann", "late"]),
+        ("id,qty,price\nT1,2,249.50,\n", ["T1", "2", "249.50"]),
+        ("id,text\nT1,a\nT2,b,\nT3,c\n", ["T3", "c"]),
+        ("id,amount\nAnn,10\nBo,20\nTotal Ltd,30\n", ["Total Ltd", "30"]),
+    ],
+)
+def test_a_sound_file_passes(read, text, last):
+    assert list(read(text)[last[0]].values()) == last
+
+
+@pytest.mark.parametrize("indent", [None, 2])
+@pytest.mark.parametrize("document", [RECORDS, {"count": 2, "tickets": RECORDS}])
+def test_a_json_list_is_read_alone_or_as_the_only_list_of_an_object(read, document, indent):
+    assert list(read(json.dumps(document, indent=indent)).values()) == RECORDS
+
+
+def test_a_single_record_with_a_list_is_one_case(read):
+    assert list(read(json.dumps({"id": "T0", "lines": RECORDS}))) == ["T0"]
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        (json.dumps({"open": RECORDS, "closed": RECORDS}), "several lists: open"),
+        (json.dumps({"id": "export", "tickets": RECORDS}, indent=1), "both the object and"),
+        (json.dumps(RECORDS, indent=1)[:-20], r"line \d+, .* whole"),
+    ],
+)
+def test_unclear_json_is_refused(read, text, problem):
+    with pytest.raises(hx.SchemaError, match=problem):
+        read(text)
+
+
+def test_a_pipe_has_the_limit_of_a_file(monkeypatch):
+    monkeypatch.setattr(limits, "MOST_FILE", 100)
+    reading, writing = os.pipe()
+    with os.fdopen(reading, "rb"):
+        with os.fdopen(writing, "wb") as pipe:
+            pipe.write(b"x" * 200)
+        with pytest.raises(hx.SchemaError, match="the limit is 100"):
+            read_cases(Path(f"/dev/fd/{reading}"), ["id"])
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"x" * 200)))
+    with pytest.raises(hx.SchemaError, match="the limit is 100"):
+        read_stdin()
+
+
+@pytest.fixture
+def workbook(tmp_path):
+    openpyxl = pytest.importorskip("openpyxl")
+
+    def save(**sheets):
+        book = openpyxl.Workbook()
+        for name, rows in sheets.items():
+            sheet = book.create_sheet(name)
+            for row in rows:
+                sheet.append(row)
+            sheet["A3"].number_format = "000"
+        book.save(tmp_path / "cases.xlsx")
+        return tmp_path / "cases.xlsx"
+
+    return save
+
+
+def test_the_cells_of_a_workbook_become_text(workbook):
+    rows = [
+        ["id", "at", "amount"],
+        [17.0, date(2027, 1, 4), 0.1 + 0.2],
+        [7, datetime.fromisoformat("2027-01-04 09:30")],
+    ]
+    assert read_cases(workbook(Notes=[["=1+1"]], Tickets=rows), ["id"]) == {
+        "17": {"id": "17", "at": "2027-01-04", "amount": "0.3"},
+        "007": {"id": "007", "at": "2027-01-04 09:30:00", "amount": ""},
+    }
+
+
+def test_one_of_several_sheets_has_to_be_chosen(workbook):
+    path = workbook(March=[["id"], ["T1"]], April=[["id"], ["T2"]])
+    with pytest.raises(hx.SchemaError, match="--sheet"):
+        read_cases(path, ["id"])
+    with pytest.raises(hx.SchemaError, match="its sheets are"):
+        read_cases(path, ["id"], sheet="May")
+    assert list(read_cases(path, ["id"], sheet="April")) == ["T2"]
+
+
+@pytest.mark.parametrize(
+    ("row", "problem"),
+    [
+        (["T1", "=2*3"], "B2 has a formula without a result"),
+        (["T1", "#N/A"], "B2 has the error #N/A"),
+        ([12345678901234567890, 5], "rounded"),
+        (["T1", 5, 6], "3 cells"),
+        (["Total", 5], "totals"),
+    ],
+)
+def test_a_bad_row_of_a_workbook_is_named(workbook, row, problem):
+    with pytest.raises(hx.SchemaError, match=f"row 2 of sheet 'Tickets'.*{problem}"):
+        read_cases(workbook(Tickets=[["id", "amount"], row]), ["id"])
+
+
+def test_a_formula_gives_its_saved_result(workbook, tmp_path):
+    saved = tmp_path / "saved.xlsx"
+    with ZipFile(workbook(Tickets=[["id", "amount"], ["T1", "=2*3"]])) as old, ZipFile(saved, "w") as new:
+        for name in old.namelist():
+            new.writestr(name, re.sub(rb"<v ?/>|<v></v>", b"<v>6</v>", old.read(name)))
+    assert read_cases(saved, ["id"]) == {"T1": {"id": "T1", "amount": "6"}}
+
+
+def test_a_workbook_without_the_extra_names_it(workbook, monkeypatch):
+    path = workbook(Tickets=[["id"], ["T1"]])
+    monkeypatch.setitem(sys.modules, "openpyxl", None)
+    with pytest.raises(hx.SchemaError, match=r"\[xlsx\]"):
+        read_cases(path, ["id"])
