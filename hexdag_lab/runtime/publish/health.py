@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from hexdag_lab.core.base.field_types import brief
-from hexdag_lab.core.machine.queues.sums import Figure, version_period
+from hexdag_lab.core.machine.queues.sums import Figure, day_period, version_period
 from hexdag_lab.core.machine.queues.table import queue_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.budget import DAY
 
 from .item_frames import import_pandas
 
@@ -23,9 +24,10 @@ def health_frame(state: RunState, by: Literal["version", "day"]) -> Any:
         index = pd.Index([version.number for version in state.versions], name=by)
         periods = list(map(version_period, index))
     else:
-        days = sorted(period for period in queue_of(state).sums if period[0].isdigit())
-        index = pd.date_range(days[0], days[-1], name=by) if days else pd.DatetimeIndex([], name=by)
-        periods = list(index.strftime("%Y-%m-%d"))
+        days = [int(period[1:]) for period in queue_of(state).sums if period.startswith("d")]
+        midnights = [day * DAY for day in range(min(days, default=0), max(days, default=-1) + 1)]
+        index = pd.to_datetime(midnights, unit="s").rename(by)
+        periods = list(map(day_period, midnights))
     rows = [queue_of(state).sums_of(period) for period in periods]
     frame = pd.DataFrame({name: [row.cases_in(name) for row in rows] for name in COUNTS}, index=index, dtype="int64")
     averages = [(row.mean_cost, row.work.median(), row.waits.median()) for row in rows]

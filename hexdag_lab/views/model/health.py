@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 from hexdag_lab.core.machine.explain.outcome import describe_outcome
@@ -42,8 +43,16 @@ def health_page(state: RunState) -> HealthPage:
     }
 
 
+def _sums_key(period: str) -> str:
+    """Return the key of `QueueState.sums` for a period of the page, which names its days by their dates."""
+    try:
+        return day_period(datetime.fromisoformat(period).replace(tzinfo=UTC).timestamp())
+    except ValueError:  # a version
+        return period
+
+
 def _row(state: RunState, period: str) -> HealthRow:
-    sums = queue_of(state).sums_of(period)
+    sums = queue_of(state).sums_of(_sums_key(period))
     return {
         "period": period,
         "counts": {figure: count for figure, count in sums.counts.items() if count},
@@ -74,7 +83,8 @@ def _days(state: RunState, worse: set[str]) -> list[HealthDay]:
         at_dusk = bisect_left(starts, (day + 1) * DAY)
         begun = list(range(max(2, at_dawn + 1), at_dusk + 1))  # the first version is no change
         is_worse = not worse.isdisjoint(map(version_period, (at_dawn, *begun)))
-        days.append({**_row(state, day_period(day * DAY)), "versions": begun, "is_worse": is_worse})
+        date = datetime.fromtimestamp(day * DAY, UTC).date()
+        days.append({**_row(state, str(date)), "versions": begun, "is_worse": is_worse})
     return days
 
 
@@ -110,7 +120,7 @@ class FigureCases(NamedTuple):
         """Return the numbers of the cases among which they are."""
         queue = queue_of(state)
         if self.figure != "verdict":
-            return queue.sums_of(self.period).numbers
+            return queue.sums_of(_sums_key(self.period)).numbers
         numbers = [queue.row(key).number for key in self._behind_verdict(state)]
         return range(min(numbers, default=0), max(numbers, default=-1) + 1)
 
@@ -118,7 +128,7 @@ class FigureCases(NamedTuple):
         if self.figure == "verdict":
             return key in self._behind_verdict(state)
         row = queue_of(state).row(key)
-        return self.period in periods_of(row) and self.figure in figures_of(row)
+        return _sums_key(self.period) in periods_of(row) and self.figure in figures_of(row)
 
     def _behind_verdict(self, state: RunState) -> tuple[str, ...]:
         number = self.period.removeprefix("v")

@@ -239,7 +239,7 @@ class QueueState(NamedTuple):
         return self.counts.get(f"{state} {stage}", 0)
 
     def sums_of(self, period: str) -> CaseSums:
-        """Return those of a version, such as "v4", or of a day, such as "2027-01-03"."""
+        """Return those of a version, such as "v4", or of a day, such as "d20821"."""
         return self.sums.get(period) or CaseSums()
 
     def fresh_cases(self) -> Iterator[CaseRecord]:

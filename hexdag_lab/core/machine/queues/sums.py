@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator
-from datetime import date, timedelta
 from fractions import Fraction
 from itertools import accumulate
 from math import log1p
@@ -101,8 +100,8 @@ def version_period(version: int) -> str:
 
 
 def day_period(at: float) -> str:
-    """Name the day, in UTC, that includes a unix time: "2027-01-03"."""
-    return str(date(1970, 1, 1) + timedelta(days=at // DAY))
+    """Name the day, in UTC, that includes a unix time, by its number since 1970: "d20821"."""
+    return f"d{int(at // DAY)}"
 
 
 def periods_of(case: CaseRecord) -> tuple[str, str]:
