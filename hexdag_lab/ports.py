@@ -406,6 +406,14 @@ class Surrounding(Protocol):
 
 
 @runtime_checkable
+class Adapting(Protocol):
+    """A pool whose cluster may grow and shrink with its work."""
+
+    async def want_workers(self, count: int) -> bool:
+        """Say how many workers the queues could keep busy. Returns whether the cluster adapts."""
+
+
+@runtime_checkable
 class Regional(Protocol):
     """A pool with regions."""
 

@@ -373,6 +373,8 @@ IN_A_TERMINAL = {
     "add": ["r new.csv --key id"],
     "cases": ["r --cancel T1"],
     "rate": ["r T0 bad"],
+    "pause": ["r"],
+    "resume": ["r"],
     "finish": ["r"],
     "prune": ["r --keep 1"],
     "delete": ["r"],

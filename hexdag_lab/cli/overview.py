@@ -24,7 +24,7 @@ TASKS = {
     "stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",
     "Work as an agent": "mcp study experiment inspect tool key",
-    "Keep a lab running": "doctor up down standby worker",
+    "Keep a lab running": "doctor up down pause resume standby worker",
     "Look after the store": "du prune gc compact delete export import",
 }
 #: those that everybody needs; with their tasks, they fill a screen of 25 rows

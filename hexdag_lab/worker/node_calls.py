@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from hashlib import sha256
 from itertools import count
 
 from hexdag_lab.core.base.safe_text import safe
-from hexdag_lab.core.machine.messages import CallsReported
+from hexdag_lab.core.machine.messages import CallsReported, Closing
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.model_calls import CallReport, CallSettings, Grants, advise_price, explain_uncounted
 from hexdag_lab.core.runs.surroundings import RunNotice
@@ -36,14 +37,21 @@ class _Link:
 
     def report(self, report: CallReport) -> Grants | None:
         """Sends a report to the lab and waits for its answer; None if there is none."""
+        if self._world.actions is None:
+            return self._ask(report, is_leaving=False)
+        return self._world.actions.report(self._task.id, report, partial(self._ask, report))
+
+    def _ask(self, report: CallReport, is_leaving: bool) -> Grants | None:
         task = self._task
+        closing: Closing = "stop" if is_leaving else ""
         answers = self._world.answers
         number = next(self._numbers)
         fit = "" if task.confined is None else task.confined.fit
         assert answers is not None
 
         def message() -> CallsReported:
-            return CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit)
+            worker = self._world.worker
+            return CallsReported(time.time(), task.node, task.fence, number, report, worker, fit, closing=closing)
 
         # The first report must not overtake the attempt's start, nor a wait what the attempt has printed before it.
         ask_directly = self._world.ask_directly if number and not report.steps.is_idle else None

@@ -13,6 +13,7 @@ from hexdag_lab.model_calls.recorder import Recorder
 from hexdag_lab.serialization.original import Original, UncopiedValue, original
 from hexdag_lab.worker.results.recent import Recent
 
+from .process.running_actions import RunningActions
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
@@ -52,6 +53,8 @@ class WorkerServices(NamedTuple):
     withdrawal: Withdrawal | None = None
     broker: Recorder | None = None
     is_outdated: Callable[[], bool] = lambda: False  #: whether the settings of its process have changed under it
+    is_paused: Callable[[], bool] = lambda: False  #: whether its pool gives it no tasks now, as for lack of memory
+    actions: RunningActions | None = None  #: None if this process cannot leave before its lab
     has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`
     wrap_link: Callable[[LabLink], LabLink] = lambda link: link  #: see `DryJob`

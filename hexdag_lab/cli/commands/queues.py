@@ -1,4 +1,4 @@
-"""The commands of a queue: `add` reads cases from a file, `cases` lists or changes them, and `rate` rates one."""
+"""The commands of a queue: they add, list, change and rate its cases, and pause and resume it."""
 
 from __future__ import annotations
 
@@ -75,7 +75,11 @@ def add(commands: Commands) -> None:
     rating.add_argument("rating", choices=("good", "bad", "none"), help="none removes its rating")
     rating.add_argument("--note", default="", help="why")
     rating.add_argument("--expect", metavar="JSON", help=f"what a bad case should have done, as in {EXPECT}")
-    for command in (adding, cases, rating):
+    pausing = commands.add(
+        "pause", _pause, "let a queue start no more cases, or a run no more nodes, until `resume`", "run"
+    )
+    resuming = commands.add("resume", _resume, "continue a queue or a run that is paused", "run")
+    for command in (pausing, resuming, adding, cases, rating):
         command.add_argument("--by", default=None, help="who changes the queue; default: your login name")
 
 
@@ -147,6 +151,22 @@ def _rate(options: argparse.Namespace) -> None:
     print(safe_line(f"case {options.key} is {f'rated {rating}' if rating else 'not rated'}"))
 
 
+def _pause(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        run = lab.open_run(options.run)
+        run.pause(options.by)
+        print(f"{run.id} is paused; what runs now finishes, and `hexdag-lab resume {run.id}` continues it")
+
+
+def _resume(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        run = lab.open_run(options.run)
+        run.resume(options.by)
+        print(f"{run.id} is resumed")
+        if isinstance(run, Queue):
+            print_summary(lab, run)
+
+
 def print_outcome(verb: str, keys: object) -> None:
     assert isinstance(keys, list)
     print(safe_line(f"{verb} {first_few(keys, 5) or 'no case'}"))
@@ -177,7 +197,7 @@ def print_summary(lab: Lab, queue: Queue) -> None:
 def _print_pause(queue: Queue) -> None:
     state = queue.state
     if state.short is None:
-        print(f"it is PAUSED; continue it in the dashboard, or with lab.queue({queue.id!r}).resume()")
+        print(f"it is PAUSED; continue it with `hexdag-lab resume {queue.id}`, or lab.queue({queue.id!r}).resume()")
         return
     print(safe_line(paused(state, {"budget-refused": f"lab.queue({queue.id!r}).raise_budget(…) asks again"})))
     for request in state.open_proposals():

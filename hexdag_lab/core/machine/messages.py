@@ -7,7 +7,7 @@ seconds.
 from __future__ import annotations
 
 from fractions import Fraction
-from typing import Any
+from typing import Any, Literal
 
 from hexdag_lab.core.base.codec import record
 from hexdag_lab.core.base.field_types import check_nested
@@ -695,6 +695,10 @@ class Suspended(_OfAttempt):
     gave_up: str = ""
 
 
+Closing = Literal["", "stop", "new_key", "shrink"]
+"""Why an attempt should end: its leader or its worker stops, it has an old key, or its cluster could shrink."""
+
+
 @record
 class CallsReported(_OfAttempt):
     """A running attempt announces steps and items, reports those that have ended, and waits for the answer.
@@ -702,7 +706,7 @@ class CallsReported(_OfAttempt):
     number  counts these reports
     fit     in a study, the name of the fresh fit that the attempt belongs to
     room    in a study, all that the run's budget leaves for its calls;  run_holds_money  whether that may yet grow
-    pace    what the leader has to say about rate limits
+    pace    what the leader has to say about rate limits;  closing  what it or the worker has to say about its end
     """
 
     number: int
@@ -712,6 +716,7 @@ class CallsReported(_OfAttempt):
     room: Fraction | None = None
     run_holds_money: bool = False
     pace: PaceReply | None = None
+    closing: Closing = ""
 
 
 @record

@@ -64,6 +64,18 @@ def is_only_secret(setting: AssignedSetting) -> bool:
     return setting.is_secret and setting.shown == repr(HIDDEN)
 
 
+def secrets_of(surroundings: Surroundings) -> set[tuple[object, str | bytes]]:
+    """Return the keys that `with_secrets_of` passes on, each with its place."""
+    secrets = set[tuple[object, str | bytes]]()
+    for name, value in surroundings.environment.items():
+        if not _OF_THE_SESSION.fullmatch(name) and _held_text(name, value) != value:
+            secrets.add((name, value))
+    secrets.update((setting.place, setting.data) for setting in surroundings.assigned if setting.is_secret)
+    for library, values in surroundings.settings.items():
+        secrets.update(((library, name), values[name]) for name in filter(is_secret_name, values))
+    return secrets
+
+
 def with_secrets_of(pinned: Surroundings, now: Surroundings) -> Surroundings:
     """Return the surroundings of a version for the process that has the queue now. A key that it lacks stays."""
     held = held_variables(pinned.environment)

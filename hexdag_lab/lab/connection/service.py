@@ -16,6 +16,8 @@ from collections.abc import Callable
 from typing import Any
 
 from hexdag_lab.core.base.errors import HexdagError, LabInUse
+from hexdag_lab.core.base.safe_text import safe_line
+from hexdag_lab.core.base.wording import counted, first_few
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.run_index import GOING_ON, run_rows
 from hexdag_lab.lab.waiting import told_left
@@ -25,6 +27,7 @@ from hexdag_lab.runtime.leader.controller import Controller
 from hexdag_lab.runtime.leader.leader_lease import SERVICE_SECONDS, holding
 from hexdag_lab.runtime.stores import open_store
 from hexdag_lab.runtime.thread import set_within
+from hexdag_lab.worker.process.running_actions import STOP_TIMEOUT
 
 from .connect import LeaderOptions
 from .launch import LEADS
@@ -32,7 +35,8 @@ from .registry import Announcement
 from .service_log import ServiceLog
 
 POLL_INTERVAL = 0.2  #: seconds between two checks for a leader
-TIMEOUT = 20.0  #: seconds for a service to end that was told to
+TIMEOUT = STOP_TIMEOUT + 20.0  #: seconds for a service to end that was told to
+MAX_NAMES = 5  #: of actions in a line of the log
 AGAIN = 2.0  #: seconds until a standby tries again to lead, or to continue a run
 
 
@@ -59,7 +63,7 @@ class Service:
         return [] if controller is None else controller.published()
 
     def stop(self) -> None:
-        """Stop leading once large results are written, or immediately if called again. A standby takes over."""
+        """Stop leading once actions have ended and large results are written, or immediately if called again."""
         (self._hurrying if self._stopping.is_set() else self._stopping).set()
 
     async def up(self) -> None:
@@ -124,10 +128,12 @@ class Service:
             await asyncio.wait([ended, stopping], return_when=asyncio.FIRST_COMPLETED)
             if ended.done():
                 return ended.result()
-            left = controller.keep_results(told_left(self._say, "a second signal"))
-            leaving = [asyncio.create_task(left), asyncio.create_task(self._hurrying.wait())]
+            leaving = [asyncio.create_task(self._wind_down(controller)), asyncio.create_task(self._hurrying.wait())]
             tasks += leaving
             await asyncio.wait([ended, *leaving], return_when=asyncio.FIRST_COMPLETED)
+            if cut := controller.running_actions():
+                names = safe_line(first_few(cut, MAX_NAMES))
+                self._say(f"stops without the outcome of {names}; see `hexdag-lab inbox` after the next start")
             await controller.close()
             return None
         finally:
@@ -135,6 +141,17 @@ class Service:
             self._controller = None
             for task in tasks:
                 task.cancel()
+
+    async def _wind_down(self, controller: Controller) -> None:
+        """Waits for the actions that run, up to `STOP_TIMEOUT`, and for large results."""
+        controller.wind_down()
+        give_up = time.monotonic() + STOP_TIMEOUT
+        if actions := controller.running_actions():
+            count = counted(len(actions), "running action")
+            self._say(f"waits up to {STOP_TIMEOUT:g} s for {count}; a second signal stops at once")
+        while controller.running_actions() and time.monotonic() < give_up:  # noqa: ASYNC110 (no event says it)
+            await asyncio.sleep(POLL_INTERVAL)
+        await controller.keep_results(told_left(self._say, "a second signal"))
 
     async def _adopt(self, controller: Controller) -> None:
         """Continue all unfinished runs, and ask again about those for which the store does not answer."""

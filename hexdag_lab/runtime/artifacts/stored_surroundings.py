@@ -22,7 +22,8 @@ from hexdag_lab.core.base.field_types import checked
 from hexdag_lab.core.machine.case_tests.jobs import proposed_state
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.attempt import Task
-from hexdag_lab.core.runs.pinned import pin_name, version_key, with_secrets_of
+from hexdag_lab.core.runs.attempt_kind import WALKER
+from hexdag_lab.core.runs.pinned import pin_name, secrets_of, version_key, with_secrets_of
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.ports import Pool, Store, Surrounding
@@ -111,6 +112,9 @@ class RunSurroundings:
         self._latest: dict[str, Surroundings] = {}
         self._queues: dict[str, RunState] = {}
         self._pinned: dict[str, dict[int, Surroundings | None]] = {}  # by queue and version, whose secrets it has
+        self._revisions: dict[str, int] = {}
+        self._last_walker: dict[str, int] = {}  # by queue, the fence of the latest that was submitted
+        self._last_with_old_key: dict[str, int] = {}
 
     def expire(self, run: str) -> None:
         """Read the surroundings of a run again before its next attempt."""
@@ -123,20 +127,41 @@ class RunSurroundings:
             return
         self._read_at[run] = now
         with suppress(StoreUnavailable):
-            holder, _ = await holder_of(self._store, parent_of(run), self._hmac_key)
+            holder, self._revisions[run] = await holder_of(self._store, parent_of(run), self._hmac_key)
             if holder is not None:
                 if self._holders.get(run) != holder.process:
                     self._holders[run], self._notices[run] = holder.process, {}
                 found = holder.surroundings
                 self._directories[run] = found.directory if found.host == socket.gethostname() else ""
+                before = self._latest.get(run, found)
+                if run in self._last_walker and secrets_of(found) - secrets_of(before):
+                    self._last_with_old_key[run] = self._last_walker[run]
                 self._latest[run] = found
                 self._pool.surround(run, found)
+
+    async def look_for_new_key(self, run: str) -> None:
+        """Like `update`, but cheap enough for each report of a walker."""
+        now = time.monotonic()
+        if self._pool is None or now - self._read_at.get(run, now - FRESH) < FRESH / 2:
+            return
+        with suppress(StoreUnavailable):
+            value = await self._store.get(store_schema.surroundings(run))
+            if value is not None and value.rev != self._revisions.get(run):
+                self.expire(run)
+                await self.update(run)
+        self._read_at[run] = time.monotonic()  # a store that is down takes seconds to fail
+
+    def has_old_key(self, run: str, fence: int) -> bool:
+        """Whether a queue has got a new key since this walker was submitted."""
+        return fence <= self._last_with_old_key.get(run, 0)
 
     def follow(self, run: str, state: RunState) -> None:
         """Note the versions of a run, if it is a queue."""
         if state.queue is not None:
             self._queues[run] = state
         elif self._queues.pop(run, None) is not None:  # it was deleted
+            self._last_walker.pop(run, None)
+            self._last_with_old_key.pop(run, None)
             latest = self._latest.get(run)
             for number in self._pinned.pop(run, {}):
                 if self._pool is not None and latest is not None:
@@ -147,6 +172,7 @@ class RunSurroundings:
         if self._pool is None or run not in self._queues:
             return
         now = self._latest.get(run)
+        self._last_walker.update((run, task.fence) for task in tasks if task.node == WALKER)
         given = self._pinned.setdefault(run, {})
         for number in {task.pinned_version for task in tasks}:
             if number in given and given[number] == now:

@@ -12,6 +12,7 @@ import logging
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -21,14 +22,16 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.events import AnyEvent
 from hexdag_lab.core.machine.explain.dry_runs import repeat_notices
 from hexdag_lab.core.machine.model_calls.new_samples import sample_notices
+from hexdag_lab.core.machine.queues.closing import running_actions
+from hexdag_lab.core.machine.queues.leases import wanted_workers
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.attempt_kind import AttemptKind
+from hexdag_lab.core.runs.attempt_kind import WALKER, AttemptKind
 from hexdag_lab.core.runs.files import LabLocation
 from hexdag_lab.core.runs.region import Region
 from hexdag_lab.core.runs.surroundings import RunNotice
 from hexdag_lab.core.runs.value import ValueRef
 from hexdag_lab.core.runs.worker import Worker
-from hexdag_lab.ports import Pool, Regional, Store, StoreFull, writes_results
+from hexdag_lab.ports import Adapting, Pool, Regional, Store, StoreFull, writes_results
 from hexdag_lab.runtime.agents.agent_runner import AgentFunctions, AgentRunner, Door
 from hexdag_lab.runtime.agents.stored_catalog import load_catalog
 from hexdag_lab.runtime.artifacts.cache import Cache
@@ -65,6 +68,7 @@ from .slow_imports import SchemaImport
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step
 ROOM_INTERVAL = 0.5  #: seconds between two commits while the store is full
+ADAPT_INTERVAL = 1.0  #: seconds between two messages to the pool on how many workers the queues need
 _log = logging.getLogger(__name__)
 
 
@@ -92,6 +96,8 @@ class Controller:
         self._postponed: list[InboxItem] = []  # the messages whose commit a full store has refused
         self._full = False
         self._closing = False
+        self._is_winding_down = self._cluster_adapts = False
+        self._committing: Mapping[str, RunState] = {}  # the states of the latest step, which may not be stored yet
         self._census: RegionReporter | None = None
         self._down: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
@@ -154,6 +160,8 @@ class Controller:
         self._task(keep_compact(compaction, lambda: self._runs.live))
         self._task(keep_archived(self._shipping.blobs, lambda: self._runs.live, self.command))
         self._task(keep_checked(self._shipping, lambda: self._runs.live, self.command))
+        if isinstance(self._pool, Adapting):
+            self._task(self._keep_adapting(self._pool))
         if not wait_for_pool:
             self._task(self._open_pool())
         return True
@@ -172,6 +180,13 @@ class Controller:
             await self._lead.keep()
         except HexdagError as error:
             self.fail(error)
+
+    async def _keep_adapting(self, pool: Adapting) -> None:
+        while True:
+            await asyncio.sleep(ADAPT_INTERVAL)
+            queues = [state for state in self._runs.live.values() if state.queue is not None]
+            if queues or self._cluster_adapts:
+                self._cluster_adapts = await pool.want_workers(sum(map(wanted_workers, queues)))
 
     async def _stay_awake(self) -> None:
         """Keeps the machine awake while a study runs, and wakes the controller if it has slept anyway."""
@@ -204,6 +219,15 @@ class Controller:
 
     async def _desk_lives(self, desk: str) -> bool:
         return await self._store.holder(store_schema.desk(desk)) is not None
+
+    def wind_down(self) -> None:
+        """From now on, submit nothing, and let no action begin except inside a running one."""
+        self._is_winding_down = True
+
+    def running_actions(self) -> list[str]:
+        """Describe the actions that `close` would cut off."""
+        states = (*self._runs.live.values(), *self._committing.values())
+        return sorted({action for state in states for action in running_actions(state)})
 
     async def keep_results(self, tell: Tell) -> None:
         """Wait until all current large results and slow previews are saved. `close` loses the others."""
@@ -375,6 +399,7 @@ class Controller:
             if not items:
                 continue
             try:
+                await self._look_for_new_keys(items)
                 async with self._turn:
                     await self._step(items)
             except (HexdagError, OSError) as error:
@@ -398,6 +423,22 @@ class Controller:
         slept = self._sleep.take_news(self._runs.live)  # first, or a study would find that its time is over
         return slept + postponed + self._schemas.let_through(self._code.passed(items)) + ticks
 
+    async def _look_for_new_keys(self, items: list[InboxItem]) -> None:
+        """Call this before a step, so that a case that is added or approved after a new key never has the old one."""
+        for item in items:
+            if item.reply is not None or item.command:
+                self._surroundings.expire(item.run)
+        for run in {item.run for item in items if _is_of_walker(item.message)}:
+            await self._surroundings.look_for_new_key(run)
+
+    def _with_closing(self, run: str, report: ms.CallsReported) -> ms.CallsReported:
+        """Add to a report why its attempt should end, if it should."""
+        if self._is_winding_down or report.closing:
+            return replace(report, closing="stop")
+        if self._surroundings.has_old_key(run, report.fence):
+            return replace(report, closing="new_key")
+        return replace(report, closing="shrink") if self._cluster_adapts else report
+
     def _unhurried(self, items: list[InboxItem]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few
         milliseconds later there are more such reports, and one commit has them all."""
@@ -409,6 +450,7 @@ class Controller:
     async def _step(self, items: list[InboxItem], error: SchemaError | None = None) -> None:
         """Decide all messages, journal in one commit, then publish and act. With an `error`, reject them instead."""
         batch = self._decided(self._runs.spread(items), error)
+        self._committing = batch.states
         try:
             await self._commit(batch)
         except GuardFailed as failed:  # another lab may have held a lease, so the results under it do not count
@@ -441,6 +483,7 @@ class Controller:
     async def _done(self, batch: Batch) -> None:
         """After a commit: publishes the new states, starts the effects, and answers the callers."""
         self._runs.update(batch.states)
+        self._committing = {}
         for run in batch.started:
             self._runs.forget_damaged(run)
         for run, events in batch.events.items():
@@ -492,7 +535,8 @@ class Controller:
 
     def _dispatch(self, batch: Batch, run: str) -> None:
         try:
-            batch.apply(run, ms.Dispatch(time.time()), None)
+            if not self._is_winding_down:
+                batch.apply(run, ms.Dispatch(time.time()), None)
         except Exception:  # one run must not stop the others
             _log.exception("run %s: what to do next could not be decided", run)
         batch.touched.pop(run, None)
@@ -539,9 +583,9 @@ class Controller:
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
-        if item.reply is not None or item.command:
-            self._surroundings.expire(item.run)
         if isinstance(message, ms.CallsReported):
+            if self._is_winding_down or message.node == WALKER:
+                message = self._with_closing(item.run, message)
             rec = batch.state(item.run).nodes.get(message.node)
             is_map = rec is not None and rec.items.total is not None
             is_real = AttemptKind.of(message.node, message.fence).is_real
@@ -603,6 +647,10 @@ class Controller:
 def _is_journaled(item: InboxItem) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
+
+
+def _is_of_walker(message: object) -> bool:
+    return isinstance(message, ms.CallsReported) and message.node == WALKER
 
 
 def _has_tick(items: list[InboxItem], run: str) -> bool:

@@ -9,6 +9,7 @@ from contextlib import contextmanager, nullcontext
 from functools import cache, partial
 
 from distributed import Reschedule, Worker
+from distributed.core import Status
 from distributed.utils import sync
 
 from hexdag_lab.core.machine.messages import Failed, SlotKept
@@ -27,7 +28,7 @@ from hexdag_lab.worker.surroundings.attempt import execute_watched
 from hexdag_lab.worker.surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 
 from . import internals
-from .lab_worker import LabWorker, is_wanted, slots_of
+from .lab_worker import LabWorker, actions_of, is_wanted, slots_of
 from .lending import Lending, run_mark
 from .resources import counted
 
@@ -44,7 +45,9 @@ class AttemptRunner:
     def __init__(self, topic: str, worker: Worker, world: WorkerServices) -> None:
         own = worker if isinstance(worker, LabWorker) else None
         self._topic, self._worker = topic, worker
-        world = world._replace(helper=internals.helper_thread, has_peers=True)
+        self._actions = actions_of(worker)
+        world = world._replace(helper=internals.helper_thread, has_peers=True, actions=self._actions)
+        world = world._replace(is_paused=lambda: worker.status is not Status.running)
         self._world = world._replace(threads=own.thread_limits) if own else world
         self._folder = own.trails if own else ""  # only the lab's own workers have one
         self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())
@@ -100,6 +103,7 @@ class AttemptRunner:
         finally:
             withdrawal.end()
             self._attempts.pop(task.id, None)
+            self._actions.forget(task.id)
             _lingering.pop(seat, None)
             self._slots.free(seat)
             self.lending.end(key)

@@ -27,6 +27,7 @@ from hexdag_lab.core.base.wording import counted
 
 from .lab_worker import LabWorker
 from .resources import offered
+from .scaling import RETIRE_TIMEOUT
 
 SAME = ("dask", "distributed", "cloudpickle")  #: packages that need the same version on both sides
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -103,15 +104,24 @@ async def _until_stopped(nanny: Any, options: WorkerOptions, say: Callable[[str]
     for end in pending:
         end.cancel()
     if stop.is_set():
-        with suppress(OSError, TimeoutError):  # first moves results that only this worker has to others
-            async with asyncio.timeout(options.timeout), _scheduler(options) as scheduler:
-                await scheduler.retire_workers(workers=[nanny.worker_address], close_workers=True)
+        stop.clear()
+        ends = {asyncio.ensure_future(_retire(nanny, options)), asyncio.ensure_future(stop.wait())}
+        _, pending = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        for end in pending:
+            end.cancel()
         return
     with suppress(NotImplementedError):  # else they would be ignored while it waits for the scheduler
         for number in STOP_SIGNALS:
             loop.remove_signal_handler(number)
     say(f"worker {options.name} has left the cluster")
     await _ask(options, "identity", n_workers=0)  # raises if the worker ended because the scheduler is gone
+
+
+async def _retire(nanny: Any, options: WorkerOptions) -> None:
+    """Lets the worker's actions end, and moves results that only it has to other workers."""
+    with suppress(OSError, TimeoutError):
+        async with asyncio.timeout(RETIRE_TIMEOUT + options.timeout), _scheduler(options) as scheduler:
+            await scheduler.retire_workers(workers=[nanny.worker_address], close_workers=True)
 
 
 async def check(options: WorkerOptions) -> None:

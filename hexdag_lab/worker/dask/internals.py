@@ -13,7 +13,7 @@ import pickle
 import secrets
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, lru_cache
 from importlib.metadata import version
@@ -38,6 +38,7 @@ ERRORS = "say why Dask could not run a task"
 SHORTCUTS = "save time on each task in its own processes"
 SLOTS = "let a node with a timeout free its slot while it waits for Dask"
 SHARING = "let async nodes share a slot"
+RETIREMENT = "let a retired worker finish its actions"
 
 BATCH_WINDOW = 0.001  #: seconds in which the client collects messages before it sends them
 _batched: Any = distributed.batched
@@ -106,9 +107,14 @@ def _check_sharing() -> None:
     state.ready.peek, state.constrained.peek  # noqa: B018
 
 
+def _check_retirement() -> None:
+    if list(inspect.signature(Scheduler._track_retire_worker).parameters)[:2] != ["self", "ws"]:
+        raise TypeError("a retirement no longer begins with its worker")
+
+
 CHECKS: dict[str, Callable[[], None]] = {
     ORDER: _check_order, STREAMS: _check_streams, CLOCK: _check_clock, PAUSE: _check_pause, ERRORS: _check_errors,
-    SHORTCUTS: _check_shortcuts, SLOTS: _check_slots, SHARING: _check_sharing,
+    SHORTCUTS: _check_shortcuts, SLOTS: _check_slots, SHARING: _check_sharing, RETIREMENT: _check_retirement,
 }  # fmt: skip
 
 
@@ -204,6 +210,19 @@ def take_shortcuts() -> None:
 
         TaskState.__hash__ = object.__hash__  # type: ignore[method-assign]  # replacing it is the shortcut
         _core.iscoroutinefunction = lru_cache(maxsize=256)(_core.iscoroutinefunction)
+
+
+def before_retirement(scheduler: Any, prepare: Callable[[Any], Awaitable[None]]) -> None:
+    """Await `prepare(worker)` once a retired worker gets no more tasks, and before the scheduler removes it."""
+    if not has(RETIREMENT):
+        return
+    retire = scheduler._track_retire_worker
+
+    async def prepare_and_retire(ws: Any, *args: Any, **options: Any) -> Any:
+        await prepare(ws)
+        return await retire(ws, *args, **options)
+
+    scheduler._track_retire_worker = prepare_and_retire
 
 
 def stay_paused(worker: Any) -> None:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import logging
 import os
+import signal
+import weakref
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Any
@@ -15,16 +17,20 @@ from weakref import WeakKeyDictionary
 from distributed import Worker
 from distributed.core import Status
 
+from hexdag_lab.worker.process.running_actions import RunningActions
 from hexdag_lab.worker.process.slots import Slots
 from hexdag_lab.worker.process.thread_limits import ThreadLimits
 
 from . import internals
 from .board import Board
+from .stop_signals import delay_signals
 
 BATCH_WINDOW = 0.001  #: seconds for which messages are collected while other tasks wait, to send fewer of them
 LONG_BATCH_WINDOW, CROWD = 0.01, 16  #: the same if more than `CROWD` tasks wait for each thread
 ABOUT = "hexdag"  #: the key in the scheduler's information on a worker under which this class adds its own
 _slots = WeakKeyDictionary[Worker, Slots]()
+_actions = WeakKeyDictionary[Worker, RunningActions]()
+_LEAVING = (Status.closing_gracefully, Status.closing, Status.closed)
 
 
 class LabWorker(Worker):
@@ -44,6 +50,9 @@ class LabWorker(Worker):
         if self.nanny:  # it has started this process only for the worker
             internals.ignore_the_clock()
             logging.getLogger("distributed.nanny").addFilter(self._is_worth_logging)
+        if self.nanny or trails:
+            delay_signals((signal.SIGTERM, signal.SIGINT), self.loop, self._finish_before_signal)
+        self.is_signalled = False
         self._waits, self.trails = standby, trails
         self.during_attempts = during_attempts or nullcontext()
         self.board = Board(Path(trails)) if trails else None
@@ -60,6 +69,12 @@ class LabWorker(Worker):
         if value is Status.running and self._waits:
             value = Status.paused
         Worker.status.fset(self, value)
+
+    async def _finish_before_signal(self) -> None:
+        self.is_signalled = True
+        if self.status is Status.running:
+            pause(self, "its worker stops")
+        await finish_actions(self)
 
     def _is_worth_logging(self, record: logging.LogRecord) -> bool:
         # After a clean end, Dask closes a queue that it still reads, and logs that as the death of the process.
@@ -86,6 +101,21 @@ def take_over(dask_worker: LabWorker) -> None:
 def slots_of(worker: Worker) -> Slots:
     """All labs on a worker share its slots."""
     return _slots.setdefault(worker, Slots(worker.state.nthreads))
+
+
+def actions_of(worker: Worker) -> RunningActions:
+    """Those of all labs on a worker."""
+    weak = weakref.proxy(worker)
+    return _actions.setdefault(worker, RunningActions(lambda: _is_leaving(weak)))
+
+
+def _is_leaving(worker: Worker) -> bool:
+    return worker.status in _LEAVING or (isinstance(worker, LabWorker) and worker.is_signalled)
+
+
+async def finish_actions(dask_worker: Worker) -> None:
+    """Called on a worker that is about to leave: see `RunningActions.finish`."""
+    await actions_of(dask_worker).finish()
 
 
 def pause(dask_worker: Worker, why: str = "its worker is drained") -> None:

@@ -68,7 +68,7 @@ def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None
     calls.private_stages = frozenset(stage.name for stage in stages if stage.is_private)
     calls.may_have_acted = True  # so a case waits for money in place
     steps = AttemptSteps(task, calls, world.withdrawal, {}, None, calls.link.complain, is_private=False)
-    walker = CaseWalker(task, stages, calls, world.is_outdated)
+    walker = CaseWalker(task, stages, calls, world)
     seat = world.seat
     try:
         if seat is not None and seat.slots is not None:
@@ -85,10 +85,9 @@ def _load_and_walk(task: Task, send: SendMessage, world: WorkerServices) -> None
 class CaseWalker:
     """Runs cases on an event loop. The attempt's reporting thread takes its news, and brings it further cases."""
 
-    def __init__(
-        self, task: Task, stages: list[LoadedStage], calls: AttemptCalls, is_outdated: Callable[[], bool]
-    ) -> None:
-        self._is_outdated, self._was_outdated = is_outdated, False
+    def __init__(self, task: Task, stages: list[LoadedStage], calls: AttemptCalls, world: WorkerServices) -> None:
+        self._is_outdated, self._was_outdated = world.is_outdated, False
+        self._is_paused = world.is_paused
         self._task, self._stages, self._calls = task, stages, calls
         self._at_once = ASYNC_AT_ONCE if any(stage.is_async for stage in stages) else OTHERS_AT_ONCE
         if task.requires:  # as in a map, they would all use one GPU
@@ -247,7 +246,7 @@ class CaseWalker:
         )
 
     def _is_closing(self) -> bool:
-        if self._calls.waits.why_stopped or self._was_outdated:
+        if self._calls.waits.why_stopped or self._was_outdated or self._is_paused():
             return True
         has_had_turn = self._first_lease_at is not None and time.monotonic() >= self._first_lease_at + MIN_TURN
         return self._is_needed_elsewhere and has_had_turn and not self.why_keeps_slot()

@@ -29,6 +29,7 @@ from .state import Walker
 from .table import graph_of, queue_of, records_of
 
 ALONE_AFTER = 2  #: lost workers, after which a case runs alone, to show whether it is the cause
+MAX_GROWTH = 2  #: of a cluster in one step, or a burst of short cases would start hundreds of workers
 STUCK_SECONDS = 5.0  #: without any step, after which a case that has waited in place goes on without room
 
 
@@ -124,6 +125,17 @@ def next_cases(state: RunState, version: int) -> Iterator[CaseRecord]:
 def max_walkers(state: RunState) -> int:
     """Return how many walkers one version may have."""
     return max(1, min(state.slots, concurrency_of(state) or state.slots))
+
+
+def wanted_workers(state: RunState) -> int:
+    """Return how many workers the cases of a queue could keep busy now."""
+    queue = queue_of(state)
+    loaded = [walker for walker in queue.walkers.values() if walker.at_once]
+    if not loaded or room(state) == 0 or not waiting_versions(state):
+        return 0
+    cases = queue.count("running") + queue.ready
+    needed = ceil(min(cases, concurrency_of(state) or cases) / min(walker.at_once for walker in loaded))
+    return min(needed, MAX_GROWTH * len(loaded))
 
 
 def is_pool_full(state: RunState, now: float) -> bool:

@@ -14,7 +14,7 @@ from hexdag_lab.core.machine.model_calls.paced_nodes import decide_pace
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.step import Step
 from hexdag_lab.core.machine.steps import waits
-from hexdag_lab.core.machine.steps.announced import REPLACED, drop, is_decided
+from hexdag_lab.core.machine.steps.announced import AGAIN, REPLACED, drop, is_decided
 from hexdag_lab.core.machine.steps.repeats import answer_repeats
 from hexdag_lab.core.machine.steps.reports import decide_step, record_outcomes
 from hexdag_lab.core.runs.attempt_kind import WALKER
@@ -22,7 +22,7 @@ from hexdag_lab.core.runs.cases import CaseLeases, CaseRecord, CaseState, StageE
 from hexdag_lab.core.runs.model_calls import CallGrant, CallIntent, CallReport, CallSource, Grants
 from hexdag_lab.core.runs.steps import StepGrant, StepIntent, Wake
 
-from . import earlier, leases, walkers
+from . import closing, earlier, leases, walkers
 from .commands import drop_requests, end_case
 from .groups import ready_listeners
 from .listening import drop_listeners, wake_listeners
@@ -47,10 +47,12 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     grants.record_ends(step, m.report)
     for end in () if of_cases is None else of_cases.ends:
         _end_stage(step, end)
+    if m.closing:
+        m = replace(m, closing=closing.reason_to_close(step.state, _walker_of(step.state, m), m.closing))
     repeated = answer_repeats(step, m.report)
     of_models = _decide_calls(step, m, repeated.calls)
     intents = m.report.steps.intents
-    of_steps = tuple(repeated.steps.get(intent.id) or _decide_step(step, intent, m.worker) for intent in intents)
+    of_steps = tuple(repeated.steps.get(intent.id) or _decide_step(step, intent, m) for intent in intents)
     waits.wake_decided(step, m.report.steps.waiting)
     leased = None if of_cases is None else _decide_cases(step, m, of_cases)
     pace = None if m.pace is None else decide_pace(step, replace(m, node=_paced_stage(step.state, m)), m.pace)
@@ -72,13 +74,15 @@ def _drop_abandoned(step: Step, ids: tuple[str, ...]) -> None:
             step.emit(ev.CasesMoved, keys=(case.key,), state="waiting")
 
 
-def _decide_step(step: Step, intent: StepIntent, worker: str) -> StepGrant:
+def _decide_step(step: Step, intent: StepIntent, m: ms.CallsReported) -> StepGrant:
     if intent.id in step.state.steps.running:  # its grant was lost, and a refusal now would leave it running
-        return decide_step(step, intent.place.stage, intent, worker)
+        return decide_step(step, intent.place.stage, intent, m.worker)
     case = leased_case(step.state, intent.place)
     if case is None or case.stage != intent.place.stage:
         return StepGrant("run") if intent.kind == "read_only" else REPLACED  # an action that finishes may still read
-    return decide_step(step, case.stage, intent, worker)
+    if closing.has_to_wait(step.state, intent.place, m.closing, is_action=intent.kind == "action"):
+        return AGAIN  # until its walker stops that case
+    return decide_step(step, case.stage, intent, m.worker)
 
 
 def _decide_calls(step: Step, m: ms.CallsReported, repeated: dict[str, CallGrant]) -> tuple[CallGrant, ...]:
@@ -88,7 +92,8 @@ def _decide_calls(step: Step, m: ms.CallsReported, repeated: dict[str, CallGrant
     for intent in m.report.intents:
         if intent.id in repeated:
             continue
-        if _is_too_late(step.state, intent, m.at):
+        is_left = closing.has_to_wait(step.state, intent.place, m.closing, is_action=False)
+        if (is_left and intent.id not in step.state.ledger.open) or _is_too_late(step.state, intent, m.at):
             granted[intent.id] = CallGrant("wait")  # until its walker stops that case
         else:
             by_stage[_stage_of(step.state, intent)].append(intent)
@@ -161,6 +166,8 @@ def _decide_cases(step: Step, m: ms.CallsReported, report: WalkerReport) -> Case
     """Return None if the walker has to end."""
     if (walker := _walker_of(step.state, m)) is None:
         return None
+    if m.closing:
+        report = closing.closing_report(step.state, m, report)
     if report.is_closing != walker.is_closing or not walker.at_once:
         walkers.note_change(step, walker, "closing" if report.is_closing else "loaded", at_once=max(1, report.at_once))
     _follow_waits(step, walker, report)

@@ -63,7 +63,9 @@ def _grow(step: Step, version: int) -> None:
     state = step.state
     queue = queue_of(step.state)
     peers = leases.walkers_of(state, version)
-    if len(peers) >= leases.max_walkers(state) or queue.ready <= sum(not peer.running for peer in peers):
+    # One that closes, but has a case that waits inside an action, may stay for days and take no other.
+    useful = [peer for peer in peers if not (peer.is_closing and peer.cases and not peer.running)]
+    if len(useful) >= leases.max_walkers(state) or queue.ready <= sum(not peer.running for peer in useful):
         return
     if not peers and not any(leases.next_cases(state, version)):
         return

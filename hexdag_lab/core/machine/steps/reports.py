@@ -107,6 +107,9 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
         return AGAIN
     if not rec.runs_on(m.worker) or not (rec.submitted or rec.state is NodeState.SUCCEEDED):
         return replaced
+    is_new_action = intent.kind == "action" and intent.id not in step.state.steps.running
+    if m.closing == "stop" and is_new_action and intent.place.scope == intent.place.root:
+        return AGAIN  # until its process ends; the next attempt runs it
     return decide_step(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
 
 

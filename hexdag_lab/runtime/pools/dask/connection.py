@@ -25,6 +25,7 @@ from hexdag_lab.worker.dask import internals
 from hexdag_lab.worker.dask.board import Board, MemoryKill, begun, trail_of
 from hexdag_lab.worker.dask.connect import nobody_at
 from hexdag_lab.worker.dask.internals import PreferredHosts
+from hexdag_lab.worker.dask.scaling import Scaling
 from hexdag_lab.worker.dask.tasks import probe
 
 from . import packages
@@ -55,6 +56,7 @@ class DaskConnection:
         self._probes: set[asyncio.Task[None]] = set()  # of workers that have not answered yet
         self._warned: set[str] = set()
         self._sends_ahead = True
+        self._scales = False
         self.blobs = blobs  #: None unless all workers can reach them
 
     async def open(self, topics: Mapping[str, Heard]) -> None:
@@ -63,7 +65,7 @@ class DaskConnection:
         if self._own is None:
             await self._connect(CONNECT_TIMEOUT)
             await self._check_scheduler()
-            return await self._allow_ahead()
+            return await self._add_plugins()
         for boot in range(1, BOOT_ATTEMPTS + 1):
             try:
                 return await self._boot(self._own)
@@ -83,13 +85,17 @@ class DaskConnection:
             await self._disconnect(2)
             raise PoolUnavailable(f"{problem}; install hexdag-lab there too, and restart it")
 
-    async def _allow_ahead(self) -> None:
-        """Let tasks prefer hosts, if the scheduler can drop that preference when the hosts are gone."""
-        self._sends_ahead = False
+    async def _add_plugins(self) -> None:
+        """Tasks prefer hosts only if the scheduler can drop that preference when the hosts are gone."""
+        self._sends_ahead = await self._add_plugin(PreferredHosts())
+        self._scales = await self._add_plugin(Scaling())
+
+    async def _add_plugin(self, plugin: PreferredHosts | Scaling) -> bool:
         with suppress(Exception):  # the scheduler is slow, or has a release without the plugin
             async with asyncio.timeout(ANSWER_TIMEOUT):
-                await self._client.register_plugin(PreferredHosts())
-            self._sends_ahead = True
+                await self._client.register_plugin(plugin)
+            return True
+        return False
 
     async def _boot(self, own: OwnCluster) -> None:
         try:
@@ -283,6 +289,14 @@ class DaskConnection:
             async with asyncio.timeout(ANSWER_TIMEOUT):
                 return await packages.worker_differences(self._client, address, needed)
         return ""
+
+    async def want_workers(self, count: int) -> bool:
+        """Tell the scheduler how many workers the queues could keep busy. Returns whether its cluster adapts."""
+        if self._scales:
+            with suppress(OSError):  # it is told again in a moment
+                async with asyncio.timeout(ANSWER_TIMEOUT):
+                    return bool(await self._client.scheduler.hexdag_want_workers(client=self._client.id, count=count))
+        return False
 
     async def retire(self, address: str) -> bool:
         """Copy a worker's results to other workers, and stop it. Returns False if no other worker can take them."""

@@ -321,6 +321,9 @@ class DaskPool:
     async def cannot_confine(self) -> str | None:
         return await self._commands.cannot_confine() if self._connection.alive else None
 
+    async def want_workers(self, count: int) -> bool:
+        return self._connection.alive and await self._connection.want_workers(count)
+
     async def drain(self, worker: str) -> None:
         if self._connection.alive and not self._table.address(worker):  # it may have joined since the last check
             await self._look_at_workers()

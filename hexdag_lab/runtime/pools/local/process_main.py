@@ -39,6 +39,8 @@ PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 def main() -> None:
     """Imports Dask and the libraries, then reads requests: forks a process for each, or becomes the first itself."""
     directory, mode = sys.argv[1:3]
+    # systemd may signal all processes of a service. The lab needs these until its actions have ended.
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     gc.disable()  # imports make many objects and little garbage
     _import_dask(directory)
     _import_rest(for_notebook="notebook" in sys.argv[3:])
@@ -99,6 +101,7 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
     for handle, number in ((nothing, 0), (said, 1), (said, 2)):  # nodes must not read from the parent's pipe
         os.dup2(handle, number)
     if role == "worker":
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
         _print_into(directory)
         be_killed_first()
         os.environ["MPLBACKEND"] = "agg"  # nodes do not run in the main thread, which a GUI needs
