@@ -92,6 +92,33 @@ def test_each_form_of_a_card_has_the_whole_case_as_text_and_without_secrets(lab,
     assert "\n## Approved" not in markdown
 
 
+@pytest.mark.parametrize(
+    ("said", "last"),
+    [
+        ([("payer", "Let me look."), ("payer", "It fits.")], ("payer", "It fits.")),
+        ([("planner", "Check it."), ("payer", "It fits."), ("critic", "Fine.")], ("payer", "It fits.")),
+        ([("planner", "Check it."), ("critic", "Fine."), ("payer", " ")], ("critic", "Fine.")),
+        ([("critic", "Fine."), ("manager", "payer"), ("payer", " ")], ("critic", "Fine.")),
+    ],
+)
+def test_the_last_words_are_the_askers_or_else_the_latest(lab, said, last):
+    @hx.node(each="mails")
+    def discuss(mail, url):
+        for name, words in said:
+            with hx.speaker(name):
+                chat(url, f"Say: {words}")
+        with hx.speaker("payer"):
+            return pay(40)
+
+    with ScriptedEndpoint(lambda prompt: prompt.rpartition("Say:")[2]) as model:
+        desk = lab.queue("ap", hx.Dag.of(discuss), inputs={"url": model.url})
+        desk.add({"A": "an invoice"})
+        until_state(desk, "A", "asking")
+    (card,) = state_of(lab, ME)["inbox"]
+    (words,) = card["calls"]["rows"][0]["so_far"]
+    assert (words["name"], words["text"]) == last
+
+
 def test_a_private_stage_hides_its_result_and_the_words_below_it(lab, url):
     for text in forms_of(lab, asking(lab, url, extract_privately)):
         assert "4097.50" not in text

@@ -68,8 +68,10 @@ def _last_words(view: RunView, proposal: Proposal) -> list[CaseLine]:
         return []
     entries = sorted(model_calls_before(view.state, proposal), key=lambda entry: entry.seq, reverse=True)
     latest = sorted(entries[:MAX_SILENT_CALLS], key=lambda entry: entry.receipt.speaker != asker)
-    for call in calls_for_reader(view, latest):
-        if words := (call.answer or "").strip():
+    calls = calls_for_reader(view, latest)
+    for call in map(calls.call_of, latest):  # the list itself has the oldest first
+        words = (call.answer or "").strip()
+        if words and words != asker:  # a group chat's manager only says who is next
             name = safe_line(shortened(call.speaker or "the model", MAX_NAME))
             return [CaseLine(kind="words", name=name, text=safe(cut_with_count(shown_text(words), MAX_WORDS)))]
     return []
