@@ -19,6 +19,8 @@ from typing import Any
 _IN_LOCALS = {
     "autogen.agentchat.conversable_agent": "self.name",  # AG2
     "autogen_agentchat.agents.": "self.name",
+    "autogen_agentchat.teams._group_chat._magentic_one._magentic_one_orchestrator": "self._name",
+    "autogen_agentchat.teams._group_chat._selector_group_chat": "self._name",
     "camel.agents.": "self.role_name",
     "crewai.agent.": "self.role",
     "crewai.agents.": "self.agent.role",
@@ -90,8 +92,11 @@ def _name_in_frame(frame: FrameType, path: str) -> str | None:
     """Return None if the frame is no agent's. An agent without a name must not get that of its caller."""
     variable, *attributes = path.split(".")
     with suppress(Exception):
-        name = reduce(getattr, attributes, frame.f_locals[variable])
-        return name if isinstance(name, str) else ""
+        agent = frame.f_locals[variable]
+        name = reduce(getattr, attributes, agent)
+        if isinstance(name, str):
+            return name
+        return "manager" if getattr(agent, "managed_agents", None) else ""  # smolagents only needs names for those
     return None
 
 

@@ -1,6 +1,7 @@
 """Agents have the names that their frameworks know, without a changed line. Each test needs its framework."""
 
 import asyncio
+import json
 from unittest.mock import Mock
 
 import pytest
@@ -154,18 +155,40 @@ def test_autogen_has_a_swarm_and_an_agent_as_a_tool():
     ]
 
 
-def test_smolagents_manage_an_agent():
+@pytest.mark.parametrize("kind", ["SelectorGroupChat", "MagenticOneGroupChat"])
+def test_the_manager_of_an_autogen_team_has_one_name(kind):
+    teams = pytest.importorskip("autogen_agentchat.teams")
+
+    async def work(url):
+        from autogen_agentchat.agents import AssistantAgent
+        from autogen_ext.models.openai import OpenAIChatCompletionClient
+
+        client = OpenAIChatCompletionClient(model="gpt-4o", base_url=url)
+        team = getattr(teams, kind)([AssistantAgent(name, client) for name in ("ann", "bo")], client, max_turns=1)
+        return len((await team.run(task=TASK)).messages)
+
+    if kind == "SelectorGroupChat":
+        assert story(work, "bo")[0] == ["SelectorGroupChatManager", "bo"]
+        return
+    answers = {"is_request_satisfied": False, "is_progress_being_made": True, "is_in_loop": False}
+    answers |= {"instruction_or_question": TASK, "next_speaker": "bo"}
+    ledger = json.dumps({key: {"answer": answer, "reason": ""} for key, answer in answers.items()})
+    assert set(story(work, ledger)[0]) == {"MagenticOneOrchestrator", "bo"}
+
+
+@pytest.mark.parametrize(("name", "boss"), [("boss", "boss"), (None, "manager")])
+def test_smolagents_manage_an_agent(name, boss):
     smolagents = pytest.importorskip("smolagents")
 
     def work(url):
         model = smolagents.OpenAIServerModel("gpt-4o", api_base=url)
         clerk = smolagents.ToolCallingAgent([], model, name="clerk", description="Knows prices.")
-        return smolagents.ToolCallingAgent([], model, name="boss", managed_agents=[clerk]).run("My mug is broken.")
+        return smolagents.ToolCallingAgent([], model, name=name, managed_agents=[clerk]).run("My mug is broken.")
 
     answers = (ToolCall("final_answer", {"answer": text}) for text in ("Four euros", "Sorry"))
     speakers, tools = story(work, ToolCall("clerk", {"task": TASK}), *answers)
-    assert speakers == ["boss", "clerk", "boss"]
-    assert tools == [("boss", "clerk", "", 0), ("clerk", "final_answer", "", 1), ("boss", "final_answer", "", 0)]
+    assert speakers == [boss, "clerk", boss]
+    assert tools == [(boss, "clerk", "", 0), ("clerk", "final_answer", "", 1), (boss, "final_answer", "", 0)]
 
 
 def test_ag2_agents_chat():
