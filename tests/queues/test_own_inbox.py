@@ -63,6 +63,30 @@ def test_each_person_has_their_own_count(lab, command, viewer, own):
     assert f"for {viewer}, and {3 - own} for others" in last_line
 
 
+@pytest.mark.parametrize(("viewer", "order"), [("lena", ["ap/t1", "ap/p1"]), ("dana", ["ap/p1", "ap/t1"])])
+def test_a_run_shows_its_viewers_own_decisions_first(lab, viewer, order):
+    open_desk(lab, amounts=[10]).propose_rules(tool_policy=hx.Owners({"*": ["lena", "omar"]}))
+    screen = Screen(lab, viewer, page="Run")
+    try:
+        assert [card["id"] for card in until(lambda: screen.parts.get("decisions"))] == order
+    finally:
+        screen.bench.stop()
+
+
+def test_the_terminal_names_one_asker_once_and_fits_80_columns(lab, command):
+    @hx.node(each="invoices")
+    def settle(amount):
+        with hx.speaker("payer"):
+            return pay(amount)
+
+    desk = lab.queue("ap", hx.Dag.of(settle), tool_policy=hx.Owners({"*": "lena"}))
+    desk.add({"A": 10, "B": 20})
+    desk.wait_for_inbox(PATIENCE)
+    text = command("inbox")
+    assert text.count("agent payer") == 1
+    assert max(map(len, text.splitlines())) <= 80
+
+
 def test_a_veto_counts_as_a_decision(lab):
     open_desk(lab, hx.OwnerDecides() & hx.Veto("omar"), amounts=[10])
     found = {name: state_of(lab, name)["inbox"][0]["may_decide"] for name in ("dana", "lena", "omar")}

@@ -253,7 +253,7 @@ def _describe_inbox(own: int, others: int, viewer: str, *, has_by: bool) -> str:
     if has_by and own:
         text += f"; add --by {shlex.quote(viewer)} to these commands"
     elif not has_by and not own:
-        text += "; --of NAME shows the inbox of another person"
+        text += "; --of NAME shows their inbox"
     return safe_line(text)
 
 

@@ -56,10 +56,11 @@ def calls_card(
     table = Table.grid(padding=(0, 2, 0, 0))
     table.add_column(overflow="fold", max_width=width // 2)
     table.add_column(overflow="fold")
+    has_several_askers = len({call_of(proposal).speaker for proposal in proposals}) > 1  # else the title says who
     for proposal in shown:
         row = call_row(state, proposal, viewer, read)
         name = Text.assemble((proposal.id, "dim"), row["item"] and f" item {row['item']}")
-        if row["speaker"] and len(proposals) > 1:
+        if row["speaker"] and has_several_askers:
             name.append(f" agent {row['speaker']}")
         call = proposal.decided_call or call_of(proposal)
         arguments = Text(", ".join(argument_lines(call)) or "no arguments", "bold")

@@ -243,6 +243,7 @@ class RunScreen:
         state = moment.state
         found = decided(state, MOST_DECIDED)
         cards = [self._open_card(state, group, moment.now) for group in grouped(state, state.open_proposals())]
+        cards.sort(key=lambda card: not card["may_decide"])  # a cell has little room, so the viewer's own come first
         cards += [self._decided_card(state, proposal, moment.now) for proposal in found]
         self._decided = {proposal.id: self._decided[proposal.id] for proposal in found}
         if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):
