@@ -74,6 +74,17 @@ def test_approve_is_never_in_sight_without_its_call(address, pages):
     expect(page.get_by_text("pay for INV-7 · amount: 4097")).to_be_in_viewport()
 
 
+def test_the_buttons_of_a_change_never_cover_its_alert(lab, address, pages):
+    lab.add_agent(hx.HumanAgent("omar"))
+    lab.open_run("ap").propose_rules(tool_policy=hx.Owners({"*": [ME, "omar"]}))
+    page = pages.open(f"{address}?token=t&page=Run")
+    card = page.locator("[data-proposal='ap/p1']")
+    card.locator(".card-alert").wait_for(timeout=90_000)
+    card.evaluate("card => card.style.setProperty('--sticky-bottom', '5000px', 'important')")  # all of it is cut off
+    alert = card.locator(".card-alert").bounding_box()
+    assert card.locator("footer").bounding_box()["y"] >= alert["y"] + alert["height"]
+
+
 def test_an_observer_gets_no_button_that_would_be_refused(address, pages):
     page = pages.open(f"{address}?token=o&page=Run")
     page.locator(".cases").get_by_text("INV-7").click(timeout=90_000)

@@ -55,7 +55,7 @@ const OfStudy = ({ card }: { card: CardData }) => (
   </>
 );
 
-/** The buttons stay in sight from below the title. Until the end of the diff has been, they say that there is more. */
+/** The buttons stay in sight from below the alerts. Until the end of the diff has been, they say that there is more. */
 function Whole({ card, acts, deciding, open }: FormProps) {
   const frame = useButtonsInSight();
   const end = useRef<HTMLDivElement>(null);
@@ -64,14 +64,14 @@ function Whole({ card, acts, deciding, open }: FormProps) {
   return (
     <article ref={frame} {...named(card)}>
       <h3>{card.heading}</h3>
+      <p class="dim about">
+        {card.by} · {ago(card.at)}
+        {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
+        {card.renewable && " · expired"}
+        {open && [" · ", <Link act={open}>Review</Link>]}
+      </p>
+      <Alerts card={card} />
       <div class="under">
-        <p class="dim about">
-          {card.by} · {ago(card.at)}
-          {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
-          {card.renewable && " · expired"}
-          {open && [" · ", <Link act={open}>Review</Link>]}
-        </p>
-        <Alerts card={card} />
         <Tested card={card} acts={acts} />
         <OfStudy card={card} />
         <Notes texts={card.thread} tone="dim" />
