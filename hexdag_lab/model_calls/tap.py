@@ -30,8 +30,7 @@ def install() -> None:
         for module, stack in STACKS.items():
             if stack.tap is not None:
                 on_import(module, partial(_try_hook, stack.tap))
-        # openai 2 takes httpx2 from `sys.modules`, even while the list of prices is importing it on another thread.
-        on_import("openai._httpx2", lambda _: import_module("httpx2"))
+        on_import("openai._httpx2", _import_httpx2)
         _installed.set()
 
 
@@ -46,6 +45,11 @@ def watch() -> None:
             if stack.watch is not None:
                 on_import(module, partial(_try_hook, stack.watch, what="requests"))
         _watching.set()
+
+
+def _import_httpx2(_: ModuleType) -> None:
+    # openai 2 takes httpx2 from `sys.modules`, even while the list of prices is importing it on another thread.
+    import_module("httpx2")
 
 
 def _try_hook(hook: Hook, module: ModuleType, what: str = "calls of models") -> None:

@@ -12,7 +12,7 @@ from copy import deepcopy
 from functools import partial
 from typing import Any
 
-_CONTAINERS = list | tuple | set | frozenset
+_CONTAINERS = (list, tuple, set, frozenset)
 _SCALARS = frozenset({str, int, float, bool, bytes, type(None)})
 Default = Callable[[], Any]
 

@@ -128,7 +128,7 @@ class FigureCases(NamedTuple):
         if self.figure == "verdict":
             return key in self._behind_verdict(state)
         row = queue_of(state).row(key)
-        return _sums_key(self.period) in periods_of(row) and self.figure in figures_of(row)
+        return _sums_key(self.period) in periods_of(row) and self.figure in set(figures_of(row))
 
     def _behind_verdict(self, state: RunState) -> tuple[str, ...]:
         number = self.period.removeprefix("v")

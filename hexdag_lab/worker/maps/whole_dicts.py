@@ -28,8 +28,9 @@ def advice_on_whole_dicts(
         frames = [frame for frame, _ in walk_tb(error.__traceback__) if frame.f_code.co_name == name_of_fn]
         at_error = frames[0].f_locals if frames else arguments
         for name, given in arguments.items():
-            is_by_key = type(given) is dict and given is not item.value and item.key in given
-            if is_by_key and at_error.get(name) is given and _fails_on(error, item.key, given[item.key]):
+            if type(given) is not dict or given is item.value or item.key not in given:
+                continue
+            if at_error.get(name) is given and _fails_on(error, item.key, given[item.key]):
                 names.append(name)
     if not names:
         return ""
