@@ -218,6 +218,8 @@ class RunContext:
     def idempotency_key(self) -> str:
         """Inside an action, a text to send along to an API. It differs for each call, and not between its attempts.
 
+        In a case of a queue, it is also the same after a backup is restored, and in a copy of the project.
+
         Raises:
             HexdagError: Outside of a function that is marked with `tool`.
         """

@@ -108,10 +108,11 @@ def _steps(state: RunState) -> Iterator[str]:
     if set(steps.running) != {entry.id for entry in actions if entry.state == "running"}:
         yield "the list of running actions is wrong"
     started = [entry for entry in actions if entry.call and not entry.is_replay]
+    first_tries = {entry.call: entry.id for entry in sorted(started, key=lambda entry: entry.seq, reverse=True)}
     for entry in started:
         if entry.may_have_acted and entry.key not in steps.scope(entry.node, entry.intent.place.scope).tools:
             yield f"{entry.node} has forgotten its action {entry.intent}"
-        if entry.intent.needs_vote and not entry.approved_by and entry.call == entry.id:
+        if entry.intent.needs_vote and not entry.approved_by and first_tries[entry.call] == entry.id:
             yield f"{entry.intent} has started without a yes"
         vote = state.proposals.get(entry.request)
         if vote is None or vote.call is None:

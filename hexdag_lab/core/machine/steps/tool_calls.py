@@ -25,6 +25,7 @@ from hexdag_lab.core.runs.value import ValueRef
 from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
 from .doubts import Doubt, ask_about, doubt_about, is_harmless_to_repeat, shared_question
 from .equal_calls import match_by_injected
+from .idempotency_keys import new_idempotency_key
 from .other_scopes import ask_about_other_scopes
 from .record import StepEntry
 from .replay_rules import UNCHANGED
@@ -233,7 +234,8 @@ class AnnouncedCall(AnnouncedStep):
         if self.intent.needs_vote:
             return self._put_to_vote(left_out)
         supersedes = tuple(entry.id for entry in left_out)
-        return self._run(self.intent.id, approved_by=(question.by,), request=question.id, supersedes=supersedes)
+        key = new_idempotency_key(self.step.state, self.intent)
+        return self._run(key, approved_by=(question.by,), request=question.id, supersedes=supersedes)
 
     def _question_about(self, doubt: Doubt, asked: StepEntry | None) -> Question | None:
         own = None if asked is None else self.step.state.questions[asked.request]
@@ -298,22 +300,25 @@ class AnnouncedCall(AnnouncedStep):
         return [entry for entry in self.current.left_out() if entry.key != self.intent.key]
 
     def _call_key(self) -> str:
-        """The retry of a call that has raised is the same call, so it keeps its idempotency key."""
+        return self._key_of_last_try() or new_idempotency_key(self.step.state, self.intent)
+
+    def _key_of_last_try(self) -> str:
+        """The retry of a call that has raised is the same call, so it keeps its idempotency key. Empty for others."""
         old = self._last_try()
         if old is None or old.state not in ("raised", "unknown"):
-            return self.intent.id
+            return ""
         if old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
-            return self.intent.id
+            return ""
         # For another case it is another call. But the steps inside it are on record under the old key.
         has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes
         first = self.step.state.steps.entries.get(old.origin, old)  # if it was done, "it failed" must not reuse its key
         is_same_case = self.intent.has_inputs_of(old.intent)
         if first.state == "done" or not (is_same_case or has_steps):
-            return self.intent.id
+            return ""
         # An API refuses a known key with other values. If the last try may have acted, it is right to.
         if _correction_fields(old.intent) != _correction_fields(self.intent) and not (old.may_have_acted or has_steps):
-            return self.intent.id
-        return old.call or self.intent.id
+            return ""
+        return old.call
 
     def _run(self, call: str, **fields: object) -> StepGrant:
         if self.may_only_replay:
