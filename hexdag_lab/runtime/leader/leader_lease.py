@@ -99,6 +99,7 @@ class LeaderLease:
         while True:
             await asyncio.sleep(self._ttl / 3)
             try:
+                await self._check_not_restored()
                 lease = self.lease
                 if lease is not None and not await self._store.renew(lease):
                     async with self._turn:  # the mark of an uncertain commit must stay until it is read
@@ -154,9 +155,19 @@ class LeaderLease:
 
     async def _insist(self, lost: Lease | None) -> None:
         """Have the lead again, or raise `LabInUse`."""
+        await self._check_not_restored()
         if self.lease is lost and not await self.regain():
             text = "another process leads this lab now, because this one did not renew its lease in time"
             raise error_with_fix(LabInUse, text, rule="lease", fix="hx.Lab() opens the lab again")
+
+    async def _check_not_restored(self) -> None:
+        """Raise `LabInUse` if the store has gone back in time. A further commit would leave a gap in a journal."""
+        committed = self._rev
+        led = await self._store.get(store_schema.LED)
+        if led is not None and led.rev < committed:
+            text = "the store has lost this leader's latest commits, as by a restore, so it no longer leads"
+            fix = "stop all processes of a lab before a restore, and pause its queues before you start them again"
+            raise error_with_fix(LabInUse, text, rule="lease", fix=fix)
 
     async def give_back(self) -> None:
         """Release the lease, if the store can be reached. The mark tells others that it did not just expire."""

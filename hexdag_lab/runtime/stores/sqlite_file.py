@@ -31,6 +31,7 @@ CHECKPOINT_AFTER = 256  # commits, or 4 MiB
 SHRINK_PAGES = 4096  # that one transaction gives back to the disk
 MOST_REWRITTEN = 128 * 2**20  # bytes; rewriting a larger file could keep other writers waiting until they give up
 LOCK_TIMEOUT = 0.25  # seconds that a checkpoint waits for other writers
+_FILE = " file"  # in place of the name of a lease: the row with the inode of the file in which the leases were taken
 
 TABLES = (
     "CREATE TABLE meta (rev INTEGER NOT NULL)",
@@ -248,6 +249,9 @@ class SqliteFile:
 
     def acquire(self, name: str, owner: str, ttl: float) -> Lease | None:
         with self._writing() as db:
+            if self._is_copy(db):
+                db.execute("DELETE FROM lease")
+            db.execute("INSERT OR IGNORE INTO lease VALUES (?, ?, 0, '', 0, 0)", (_FILE, self._own_inode))
             held = self._current(db, name)
             if held is not None and held.owner != owner and not process_gone(held.owner):
                 return None
@@ -277,10 +281,19 @@ class SqliteFile:
         longer than its ttl."""
         query = "SELECT owner, token, boot, expires, ttl FROM lease WHERE name = ?"
         row = db.execute(query, (name,)).fetchone()
-        if row is None:
+        if row is None or self._is_copy(db):
             return None
         owner, token, boot, expires, ttl = row
         return _Holder(owner, token) if boot == self._boot and 0 < expires - host_clock() < ttl + 1 else None
+
+    @property
+    def _own_inode(self) -> str:
+        """Without the device, whose number can differ between the containers that share the file."""
+        return str(self._opened and self._opened[1])
+
+    def _is_copy(self, db: sqlite3.Connection) -> bool:
+        """Whether the leases came along with a copy of the file. Their processes may live, but hold the original."""
+        return bool(_one(db, "SELECT count(*) FROM lease WHERE name = ? AND owner != ?", _FILE, self._own_inode))
 
     def _holds(self, db: sqlite3.Connection, lease: Lease) -> bool:
         held = self._current(db, lease.name)
