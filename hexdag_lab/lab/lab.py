@@ -95,6 +95,7 @@ from .question import QuestionHandle
 from .queue import Queue
 from .queues.cell import CellStatus, describe_version, propose_edits
 from .queues.checks import set_tests, ship_tests
+from .queues.moved_nodes import follow_moved_nodes
 from .queues.options import check_is_queue, checked_terms, describe_budget, warn_of_real_followers, with_source
 from .queues.refusals import warn_of_holds
 from .run import Run
@@ -477,6 +478,8 @@ class Lab:
             warn_of_real_followers(name)
         options: dict[str, Any] = {"policy": policy, "tool_policy": tool_policy, "budget": budget}
         is_new = dag is not None and old is None and self._start_queue(name, dag, terms, given, options)
+        if dag is not None and old is not None:  # before the cases that wait go on
+            follow_moved_nodes(connection, state, graph)
         if not is_new:
             self._open_queue(name, terms, options)
         if shipped_tests is not None:

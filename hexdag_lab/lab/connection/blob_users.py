@@ -17,7 +17,9 @@ from typing import NamedTuple
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.ports import Blobs, CommitRefused, ListedBlobs, Store
+from hexdag_lab.runtime.artifacts.moved_project import store_files
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.worker.files.stamps import working_directory
 
 
 class BlobUser(NamedTuple):
@@ -93,12 +95,24 @@ async def register(store: Store, url: str, blobs: Blobs) -> None:
     user = BlobUser(url, before.id if before and same else secrets.token_hex(8), file_id(url))
     if user != before:
         key = store_schema.BLOB_USER
-        if isinstance(
-            await store.commit({key: value.rev if value else 0}, {key: user.dumps().encode()}), CommitRefused
-        ):
+        puts = {key: user.dumps().encode(), **await _record_of_move(store, before, url)}
+        if isinstance(await store.commit({key: value.rev if value else 0}, puts), CommitRefused):
             return await register(store, url, blobs)  # another process was faster
     await asyncio.to_thread(_write_entry, blobs, user)
     return None
+
+
+async def _record_of_move(store: Store, before: BlobUser | None, url: str) -> dict[str, bytes]:
+    """Return what to write if an SQLite file is at another path now. Only its old entry says where it was."""
+    old = None if before is None else sqlite_path(before.store)
+    new = sqlite_path(url)
+    if old is None or new is None or old == new:
+        return {}
+    if not old.exists() and Path(working_directory()) in (old.parent, old.parent.parent):
+        return {}  # the project has stayed where it was
+    files, _ = await store_files(store)
+    earlier = [file for file in dict.fromkeys((*files, str(old))) if file != str(new)]
+    return {store_schema.MOVES: json.dumps([*earlier, str(new)]).encode()}
 
 
 def _write_entry(blobs: FileBlobs, user: BlobUser) -> None:

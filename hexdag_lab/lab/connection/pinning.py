@@ -15,6 +15,7 @@ from hexdag_lab.pickling.settings.caches import ModuleCaches
 from hexdag_lab.pickling.settings.module_state import without
 from hexdag_lab.pickling.ship import own_modules
 from hexdag_lab.ports import CommitRefused
+from hexdag_lab.runtime.artifacts.moved_project import ProjectMoves, store_files
 from hexdag_lab.runtime.artifacts.pins import Pins, blobs_of, codes_of, encrypt_pins, files_in, read_pins
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.worker.surroundings import drift
@@ -50,6 +51,9 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         first = pins.get(FIRST) or _pin_surroundings(now, running, caches)  # an imported queue has none
         first_files = running | module_files.loads(first.modules or b"")  # with those that later nodes have added
         pins[FIRST] = replace(first, modules=module_files.dumps(first_files))
+        moves = ProjectMoves(connection.in_store(store_files)[0], first, now.directory, now.environment)
+        pins = {name: moves.apply(pin) for name, pin in pins.items()}
+        first = replace(pins[FIRST], modules=first.modules)
 
         files = _without_caches(drift.files_now(first_files, now), caches)
         used = files_in(codes) | files
@@ -57,7 +61,7 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         pinned = _pin_surroundings(now, files, caches, used)
         lines = [*drift.process_changes(first, now, code), *drift.module_changes(first_files, files, now)]
         lines += drift.changes_outside_state(first, pinned, used)
-        inputs = {SETTINGS: shipping.keep("\n".join(lines))} if lines else {}
+        inputs = _settings_input(connection, state, pins, lines, now)
 
         # Only the variables that the proposal shows may change.
         shown = drift.changed_variables(first, now, code)
@@ -67,6 +71,18 @@ def pin_changes(connection: Connection, run: str, state: RunState, dag: Dag) -> 
         if _write(connection, run, {name: with_secrets_of(pin, now) for name, pin in pins.items()}, revision):
             _warn_of_lost(connection, run, first, now, code)
             return inputs
+
+
+def _settings_input(
+    connection: Connection, state: RunState, pins: Pins, lines: list[str], now: Surroundings
+) -> dict[str, ValueRef]:
+    """Return the input with these lines. The running one stays if it only names the folder by an earlier path."""
+    running = pins.get(pin_name(state.inputs))
+    if SETTINGS in state.inputs and running is not None and running.directory == now.directory:
+        approved = connection.shipping.read(state.inputs[SETTINGS]).split("\n")
+        if drift.without_directory(approved) == drift.without_directory(lines):
+            return {SETTINGS: state.inputs[SETTINGS]}
+    return {SETTINGS: connection.shipping.keep("\n".join(lines))} if lines else {}
 
 
 def _warn_of_lost(connection: Connection, run: str, first: Surroundings, now: Surroundings, code: bytes) -> None:

@@ -7,7 +7,7 @@ stored. That of release 0.8 leaves out only the first. Where the two differ, bot
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from types import ModuleType
 from typing import Any
@@ -32,14 +32,16 @@ from hexdag_lab.pickling.ship import own_modules
 
 _THREADS = frozenset({"storage", "writes", "blobs", "stack"})  #: the attributes that hold a saver's content
 
+MakeReading = Callable[..., Reading]
+
 
 class _BareDigest(FullDigest):
     """Leaves out caches and counters."""
 
     skips_reruns = False
 
-    def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches) -> None:
-        reading = Reading(assigned_globals(spec.setup and spec.setup.fn), skips_reruns=self.skips_reruns)
+    def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches, read: MakeReading) -> None:
+        reading = read(assigned_globals(spec.setup and spec.setup.fn), skips_reruns=self.skips_reruns)
         super().__init__(function, reading, spec.data)
         self._caches = caches
 
@@ -80,8 +82,8 @@ class _UnorderedDigest(_BareDigest):
 
     skips_reruns = True
 
-    def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches) -> None:
-        super().__init__(function, spec, caches)
+    def __init__(self, function: Any, spec: NodeSpec, caches: ModuleCaches, read: MakeReading) -> None:
+        super().__init__(function, spec, caches, read)
         self._recipes: dict[tuple[bytes, ...], ClientRecipe] = {}
 
     def refer(self, value: Any) -> bytes:
@@ -103,23 +105,23 @@ class _UnorderedDigest(_BareDigest):
         return [b"saver", self.refer(type(value)), *self.refer_all(settings)]
 
 
-def bare_digests(dag: Dag) -> dict[str, str]:
+def bare_digests(dag: Dag, read: MakeReading = Reading) -> dict[str, str]:
     """Return the bare digests of a live graph by the names of its nodes."""
     caches = ModuleCaches(own_modules())
     bare = {}
     for name, spec in dag.nodes.items():
-        digests = (_bare_digest(spec, caches, walk) for walk in (_BareDigest, _UnorderedDigest))
+        digests = (_bare_digest(spec, caches, walk, read) for walk in (_BareDigest, _UnorderedDigest))
         bare[name] = " ".join(dict.fromkeys(digests))
     return bare
 
 
-def _bare_digest(spec: NodeSpec, caches: ModuleCaches, walk: type[_BareDigest]) -> str:
+def _bare_digest(spec: NodeSpec, caches: ModuleCaches, walk: type[_BareDigest], read: MakeReading) -> str:
     parts: dict[str, Any] = {}
     if spec.fn is not None and spec.version is None and not is_text(spec):
-        parts["code"] = replace(spec.code, digest=walk(spec.fn, spec, caches).digest())
+        parts["code"] = replace(spec.code, digest=walk(spec.fn, spec, caches, read).digest())
     for name in CALLBACKS:
         if (callback := getattr(spec, name)) and callback.fn is not None:
-            code = replace(callback.code, digest=walk(callback.fn, spec, caches).digest())
+            code = replace(callback.code, digest=walk(callback.fn, spec, caches, read).digest())
             parts[name] = Callback(code, callback.fn)
     return spec.but(**parts).digest.hex()
 

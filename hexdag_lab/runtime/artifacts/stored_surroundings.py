@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import pickle
 import socket
 import time
@@ -23,13 +24,15 @@ from hexdag_lab.core.machine.case_tests.jobs import proposed_state
 from hexdag_lab.core.machine.state import RunState, Version
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.attempt_kind import WALKER
-from hexdag_lab.core.runs.pinned import pin_name, secrets_of, version_key, with_secrets_of
+from hexdag_lab.core.runs.pinned import FIRST, pin_name, secrets_of, version_key, with_secrets_of
 from hexdag_lab.core.runs.surroundings import RunNotice, Surroundings
 from hexdag_lab.core.studies.terms import parent_of
 from hexdag_lab.ports import Pool, Store, Surrounding
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
+from hexdag_lab.worker.files.stamps import working_directory
 
+from .moved_project import ProjectMoves, is_gone, read_moved_code, store_files
 from .pins import modules_of, read_pins
 
 
@@ -110,6 +113,7 @@ class RunSurroundings:
         self._notices: dict[str, dict[str, RunNotice]] = {}
         self._unwritten: set[str] = set()
         self._latest: dict[str, Surroundings] = {}
+        self._moved_code: dict[str, dict[str, str]] = {}
         self._queues: dict[str, RunState] = {}
         self._pinned: dict[str, dict[int, Surroundings | None]] = {}  # by queue and version, whose secrets it has
         self._revisions: dict[str, int] = {}
@@ -132,12 +136,24 @@ class RunSurroundings:
                 if self._holders.get(run) != holder.process:
                     self._holders[run], self._notices[run] = holder.process, {}
                 found = holder.surroundings
+                files, moved_in = await store_files(self._store)
+                if self._revisions[run] < moved_in:  # no program has opened the run since its lab was moved
+                    found = ProjectMoves(files, found, working_directory(), os.environ).apply(found)
                 self._directories[run] = found.directory if found.host == socket.gethostname() else ""
                 before = self._latest.get(run, found)
                 if run in self._last_walker and secrets_of(found) - secrets_of(before):
                     self._last_with_old_key[run] = self._last_walker[run]
                 self._latest[run] = found
                 self._pool.surround(run, found)
+                if files:
+                    self._moved_code[run] = await read_moved_code(self._store, run, self._hmac_key)
+
+    def with_moved_code(self, task: Task) -> Task:
+        """Return a task with the code that has its project's present folder."""
+        if not (moved := self._moved_code.get(task.run)):
+            return task
+        stages = tuple(stage._replace(task=self.with_moved_code(stage.task)) for stage in task.stages)
+        return task._replace(code=moved.get(task.code, task.code), stages=stages)
 
     async def look_for_new_key(self, run: str) -> None:
         """Like `update`, but cheap enough for each report of a walker."""
@@ -186,8 +202,16 @@ class RunSurroundings:
                 self.add(run, RunNotice(text, f"{text}; call lab.queue with the graph to store them"))
                 continue
             pinned = replace(pinned, modules=await asyncio.to_thread(modules_of, versions, pinned, read_code))
+            pinned = (await self._moves_of(pins[FIRST], now or pinned)).apply(pinned)
             self._pool.surround(version_key(run, number), with_secrets_of(pinned, now or pinned))
             given[number] = now
+
+    async def _moves_of(self, first: Surroundings, now: Surroundings) -> ProjectMoves:
+        files, _ = await store_files(self._store)
+        directory = now.directory
+        if is_gone(now):  # a service that was started in the renamed project knows better
+            directory = working_directory() if os.access(".hexdag", os.F_OK) else ""
+        return ProjectMoves(files, first, directory, now.environment)
 
     def directory(self, run: str) -> str:
         """Return the working directory of a run on this machine; empty if it has none."""

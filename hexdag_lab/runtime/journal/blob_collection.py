@@ -90,9 +90,10 @@ async def names_in(store: Store, journal: Journal, released: dict[str, float] | 
 
 async def names_in_run(store: Store, journal: Journal, run: str, released: dict[str, float] | None = None) -> set[str]:
     """All possible names of the blobs that a run uses."""
-    archive = await store.get(store_schema.archive(run))
+    values = [await store.get(key) for key in (store_schema.archive(run), store_schema.moved_code(run))]
     rows = [row.data for row in await journal.rows(run)]
-    return names_of([archive.data] if archive else []) | await asyncio.to_thread(names_in_journal, rows, released)
+    named = names_of(value.data for value in values if value is not None)
+    return named | await asyncio.to_thread(names_in_journal, rows, released)
 
 
 async def names_outside_runs(store: Store) -> set[str]:

@@ -25,6 +25,7 @@ LAB = "lab"  #: key: a fingerprint of the lab's key
 BLOBS = "blobs"  #: key: the URL of the lab's blobs, if not beside its SQLite file, with an HMAC
 BLOBS_PATH = "blobs-path"  #: key: their path from the lab's folder, with an HMAC
 BLOB_USER = "blob-user"  #: key: the entry under which the lab has registered with its blobs
+MOVES = "moves"  #: key: the paths that its SQLite file has had, if it was moved or copied
 WORKERS = "workers"  #: key: the current workers of the leader
 REGIONS = "regions"  #: key: the regions as last reported by the leader
 INBOX = "inbox"  #: stream of commands
@@ -175,10 +176,15 @@ def told(run: str) -> str:
     return f"told/{run}"
 
 
+def moved_code(run: str) -> str:
+    """The key of the code that a queue runs since its project has moved, with an HMAC."""
+    return f"moved-code/{run}"
+
+
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
     keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices, queue_cell
-    return [key(run) for key in (*keys, told, pins)]
+    return [key(run) for key in (*keys, told, pins, moved_code)]
 
 
 def reply_key(command: str) -> str:

@@ -179,9 +179,11 @@ class EffectHandlers:
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
         """Hands tasks to the pool, with the settings of their runs. If that fails, reports them as lost."""
-        fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]
+        fit = list(tasks)
         try:
             await self._surroundings.update(run)
+            placed = [self._surroundings.with_moved_code(task)._replace(site=self._site) for task in fit]
+            fit = [made for task in placed if (made := await self._fit(run, task)) is not None]
             await self._surroundings.pin(run, fit, self._shipping.code)
             await self._pool.submit(fit, self._shipping.code)
         except Exception as error:  # a pool is the edge of the world

@@ -29,6 +29,7 @@ ModuleSources = Mapping[str, ModuleFile]
 
 MAX_SHOWN = 300  #: characters of a value
 _UNSET = "(not set)"
+_DIRECTORY = "the working directory is "
 #: Clients read such variables by themselves, so the user's code need not name them.
 _OF_A_CLIENT = re.compile(r"(?i)\w*_(URL|URI|BASE|ENDPOINT|HOST|PROXY|REGION|PROFILE|MODEL)|TZ")
 
@@ -48,7 +49,7 @@ def changed_variables(old: Surroundings, now: Surroundings, code: bytes) -> list
 def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterator[str]:
     """Yield a line for each difference in what all threads of a process share."""
     if old.directory != now.directory and old.host == now.host:
-        yield f"the working directory is {now.directory}"
+        yield f"{_DIRECTORY}{now.directory}"
     variables = held_variables(now.environment)
     for name in changed_variables(old, now, code):
         yield _line(f"os.environ[{name!r}]", repr(variables[name]) if name in variables else _UNSET)
@@ -61,6 +62,11 @@ def process_changes(old: Surroundings, now: Surroundings, code: bytes) -> Iterat
     for name in sorted((before | after).keys() - secret - defaults):
         if before.get(name) != after.get(name):
             yield _line(name, after.get(name, _UNSET))
+
+
+def without_directory(lines: Iterable[str]) -> list[str]:
+    """Return the lines of `process_changes` that still hold after the project has moved."""
+    return [line for line in lines if not line.startswith(_DIRECTORY)]
 
 
 def _shown_settings(surroundings: Surroundings) -> dict[str, str]:
