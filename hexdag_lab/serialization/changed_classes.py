@@ -99,6 +99,6 @@ class _NamingUnpickler(pickle.Unpickler):
 
     def find_class(self, module: str, name: str) -> Any:
         self.unresolved = module, name
-        found = super().find_class(module, name)
+        member = super().find_class(module, name)
         self.unresolved = None
-        return found
+        return member

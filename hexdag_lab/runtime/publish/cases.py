@@ -237,7 +237,7 @@ class Case:
         value = self._read_stored(ref)
         return with_new_defaults(value) if ref.codec == "pickle" else value
 
-    def _listed(self, ref: ValueRef | None) -> Any:
+    def _read_for_table(self, ref: ValueRef | None) -> Any:
         """Return a value for a table. If its class is gone, the fields that were stored beside it stand in."""
         try:
             return self._read(ref)
@@ -448,7 +448,7 @@ class CaseList(Mapping[str, Case]):
             columns["received_by"] = [case.received_by for case in cases]
         columns["error"] = [case.error for case in cases]
         columns["flagged"] = [case.is_flagged for case in cases]
-        columns["value"] = [case._listed(case.row.value) for case in cases]
+        columns["value"] = [case._read_for_table(case.row.value) for case in cases]
         columns |= field_columns("value", columns["value"])
         if self._queue.ratings:
             for name, field in {"rating": "value", "note": "note", "expect": "expect", "rated_by": "by"}.items():
@@ -456,7 +456,7 @@ class CaseList(Mapping[str, Case]):
         stages = chain(graph_of(self._run).stages, *(case.stages for case in cases))
         for stage in dict.fromkeys(stages):
             name = f"{stage} (stage)" if stage in columns else stage
-            columns[name] = [case._listed(case._kept_results().get(stage)) for case in cases]
+            columns[name] = [case._read_for_table(case._kept_results().get(stage)) for case in cases]
             columns |= field_columns(name, columns[name])
         for name, label in self.test_labels.items():
             columns[f"{name} (test)" if label in columns else label] = [case.tests.get(name) for case in cases]
